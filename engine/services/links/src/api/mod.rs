@@ -11,6 +11,7 @@ pub use types::{EventDetail, JobEvent, JobReply, JobsReply, NewJobRequest, Resul
 use crate::{
     CheckJob, Command, InvalidJobId, JobId, Links, LinksError, NewJob, Outcome, Status, Verdict,
     query::{self, Filter, MAX_PAGE},
+    service::RESTART_SINCE,
     time,
 };
 use holdfast_api::{
@@ -22,6 +23,7 @@ use holdfast_api::{
     table::Call,
     units::parse_duration,
 };
+use holdfast_tables::CallError;
 use http::{HeaderValue, Response, StatusCode, header};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -128,9 +130,29 @@ pub(super) async fn cancel_job(call: Call<'_>) -> Result<Response<ReplyBody>, Pr
 
 /// Resumes a job.
 pub(super) async fn resume_job(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+    prepare_resume(call.backend, job_id(&call)?).await?;
     let carried = change_job(&call, |id, version| Command::Resume { id, version });
     let (job, is_replayed) = changed(carried.await?)?;
     Ok(job_reply(&job, is_replayed))
+}
+
+/// Records the data version that restarting a failed job needs. A cancelled job can be resumed without it.
+async fn prepare_resume(backend: &Backend, id: JobId) -> Result<(), Problem> {
+    let tables = &backend.tables;
+    let recorded = tables.required_version().await;
+    if recorded.map_err(|error| backend.not_carried_out(error))? >= RESTART_SINCE {
+        return Ok(());
+    }
+
+    let job = find_job(backend, Consistency::Linearizable, id).await?;
+    let status = job.map(|job| job.status);
+    if !matches!(status, Some(Status::Failed | Status::Cancelled)) {
+        return Ok(());
+    }
+    match tables.record_version().await {
+        Err(CallError::NotUpgraded) if status == Some(Status::Cancelled) => Ok(()),
+        result => result.map_err(|error| backend.not_carried_out(error)),
+    }
 }
 
 /// Deletes a job.

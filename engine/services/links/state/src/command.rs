@@ -23,7 +23,7 @@ pub enum Command {
         /// If set, the version that the job must have.
         version: Option<u64>,
     },
-    /// Resumes a cancelled or failed job.
+    /// Resumes a cancelled job, or restarts a failed one.
     Resume {
         /// The job id.
         id: JobId,

@@ -6,7 +6,7 @@ use crate::{
     identity::{PointsTo, identity},
 };
 use holdfast_planted::planted;
-use holdfast_tables::{Change, SqlError, params};
+use holdfast_tables::{Change, Reader, SqlError, params};
 use holdfast_web::{
     LinkKind,
     traps::{self, Trap},
@@ -531,7 +531,10 @@ impl<'c, 'a> Intake<'c, 'a> {
     }
 
     /// Re-enqueues the targets of a resumed job that have no verdict and are not waiting for another target.
-    pub fn enqueue_pending(&mut self) -> Result<(), SqlError> {
+    pub fn enqueue_pending(
+        &mut self,
+        kind_of: impl Fn(Reader<'_>, i64) -> Result<LinkKind, SqlError>,
+    ) -> Result<(), SqlError> {
         let waiting = self.change.all(
             "SELECT target.id, target.url, target.crawled, page.url
              FROM links_targets AS target LEFT JOIN links_targets AS page ON page.id = target.found_on
@@ -555,7 +558,7 @@ impl<'c, 'a> Intake<'c, 'a> {
                 sitemaps: page.is_none() && options.sitemaps,
                 referer: page,
                 scope: is_crawled.then(|| self.scope.clone()),
-                kind: LinkKind::Anchor,
+                kind: kind_of(**self.change, target)?,
                 retries: options.retries,
                 retry_after_ms: options.retry_after_ms,
                 gap_ms: options.gap_ms,

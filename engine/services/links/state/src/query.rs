@@ -7,6 +7,7 @@ use crate::{
     userinfo,
 };
 use holdfast_tables::{Reader, Row, SqlError, params};
+use holdfast_web::LinkKind;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -77,6 +78,20 @@ pub(crate) fn by_number(reader: Reader<'_>, number: i64) -> Result<Option<CheckJ
 
 pub(crate) fn by_id(reader: Reader<'_>, id: JobId) -> Result<Option<(i64, CheckJob)>, SqlError> {
     reader.first(select_job!("WHERE job.id = ?1"), [id.0.to_be_bytes()], job)
+}
+
+/// Returns the kind of the first link to a target, or that of an anchor if only redirects lead to it.
+pub(crate) fn kind_of(reader: Reader<'_>, target: i64) -> Result<LinkKind, SqlError> {
+    let name: Option<String> = reader.first(
+        "SELECT kind FROM links_links WHERE target = ?1 ORDER BY id LIMIT 1",
+        [target],
+        |row| row.get(0),
+    )?;
+    Ok(name.map_or(LinkKind::Anchor, parse_kind))
+}
+
+fn parse_kind(name: String) -> LinkKind {
+    serde_json::from_value(name.into()).unwrap_or(LinkKind::OtherLink)
 }
 
 /// Reads one job.
@@ -162,8 +177,7 @@ fn result(id: JobId, row: &Row<'_>) -> Result<LinkResult, SqlError> {
         (None, _) => raw.clone(),
     };
     let verdict: Option<String> = row.get(14)?;
-    let kind: String = row.get(5)?;
-    let kind = serde_json::from_value(kind.into()).unwrap_or(holdfast_web::LinkKind::OtherLink);
+    let kind = parse_kind(row.get(5)?);
     let raw = match raw.is_empty() && is_complete(kind) {
         true => target.clone(),
         false => own(raw),

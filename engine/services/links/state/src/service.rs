@@ -10,7 +10,7 @@ use crate::{
 };
 use holdfast_planted::planted;
 use holdfast_tables::{Change, Effect, Fault, Migration, Schema, Service, SqlError, params};
-use holdfast_web::{Target, urls};
+use holdfast_web::{LinkKind, Target, urls};
 use std::time::Duration;
 
 /// The maximum number of stored jobs, including deleted ones that still have rows.
@@ -19,6 +19,9 @@ const MAX_JOBS: u64 = 10_000;
 pub const MAX_RUNNING: u64 = 4;
 /// The maximum repeat interval, and the maximum time that a job can be scheduled ahead.
 const MAX_WAIT_MS: u64 = 366 * 24 * 3_600_000;
+/// The data version from which [`Command::Resume`] restarts a failed job, and keeps the link kinds of a cancelled one.
+#[doc(hidden)]
+pub const RESTART_SINCE: u32 = 29;
 
 /// The link checker's tables and the commands that modify them.
 #[derive(Clone, Copy, Debug, Default)]
@@ -398,6 +401,14 @@ fn resume(
         return Err(Fault::Refused(LinksError::WrongStatus(job.status)));
     }
     change.concerns(format!("job {id}"));
+    // The log records the data version, so every replica applies the command in the same way.
+    let recorded: u32 = change.one("SELECT user_version FROM pragma_user_version", [], |row| {
+        row.get(0)
+    })?;
+    let is_upgraded = recorded >= RESTART_SINCE;
+    if is_upgraded && job.status == Status::Failed {
+        clear_results(change, number)?;
+    }
     change.execute(
         "UPDATE links_jobs SET status = 'running', completed_at = NULL, failure = NULL,
             version = version + 1, started_at = coalesce(started_at, ?2)
@@ -406,14 +417,34 @@ fn resume(
     )?;
     let job = query::by_number(**change, number)?.expect("it is there");
     let mut intake = Intake::new(change, number, &job, links.mutant)?;
-    if job.targets == 0 || job.status == Status::Failed {
+    if job.targets == 0 {
         intake.add_starts()?;
     }
-    intake.enqueue_pending()?;
+    intake.enqueue_pending(|reader, target| {
+        if is_upgraded {
+            query::kind_of(reader, target)
+        } else {
+            Ok(LinkKind::Anchor)
+        }
+    })?;
     if intake.finish()? {
         end(links, change, number)?;
     }
     answer(change, number)
+}
+
+/// Deletes the results of a failed job, so that it starts over. It has read no page, so there are few.
+fn clear_results(change: &Change<'_>, number: i64) -> Result<(), SqlError> {
+    change.execute("DELETE FROM links_links WHERE job = ?1", [number])?;
+    change.execute("DELETE FROM links_targets WHERE job = ?1", [number])?;
+    change.execute("DELETE FROM links_verdicts WHERE job = ?1", [number])?;
+    change.execute(
+        "UPDATE links_jobs SET hosts = '[]', total_links = 0, broken_count = 0, targets = 0, pending = 0,
+            skipped = 0, planned = 0
+         WHERE number = ?1",
+        [number],
+    )?;
+    Ok(())
 }
 
 fn delete(

@@ -302,6 +302,31 @@ fn what_is_not_there_is_not_found() {
 }
 
 #[test]
+fn a_failed_job_starts_over_when_resumed() {
+    let (node, site) = (start(), Site::start());
+    site.change("/", "503 Service Unavailable");
+    let job = start_check(&node, &site);
+    assert_eq!(wait_until_over(&node, &job)["status"], "failed");
+    let resume = || {
+        let resumed = node.request("POST", &format!("{job}/resume"), &[], b"");
+        assert_eq!(resumed.expect_json()["status"], "running");
+        wait_until_over(&node, &job)
+    };
+
+    let failed = resume();
+    assert_eq!(failed["status"], "failed");
+    assert_eq!(failed["verdicts"], json!({"dead": 1}));
+    assert_eq!(site.asked("/"), 2);
+
+    site.change("/", "200 OK");
+    let completed = resume();
+    assert_eq!(completed["status"], "completed");
+    assert_eq!(completed["verdicts"], json!({"alive": 1}));
+    assert_eq!(completed["broken_count"], 0);
+    assert_eq!(completed["failure"], Value::Null);
+}
+
+#[test]
 fn a_job_is_stopped_resumed_and_deleted_by_who_knows_its_version() {
     let (node, site) = (start(), Site::start());
     site.hold("/a");

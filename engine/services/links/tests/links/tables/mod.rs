@@ -4,4 +4,5 @@
 mod comparison;
 mod deletion;
 mod redirects;
+mod resume;
 mod world;

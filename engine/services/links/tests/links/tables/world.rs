@@ -35,6 +35,13 @@ enum Call {
         epoch: u64,
         settled: Vec<(i64, u32, End)>,
     },
+    #[expect(dead_code, reason = "likewise")]
+    Revive,
+    #[expect(dead_code, reason = "likewise")]
+    Forget,
+    #[expect(dead_code, reason = "likewise")]
+    Batch,
+    RecordVersion(u32),
 }
 
 #[derive(Debug, Deserialize)]
@@ -78,7 +85,7 @@ pub struct World<'d> {
 pub struct Row {
     id: i64,
     attempts: u32,
-    task: Task,
+    pub task: Task,
 }
 
 const NOW: UnixTime = UnixTime::from_nanos(1_800_000_000_000_000_000);
@@ -128,6 +135,12 @@ impl<'d> World<'d> {
         let replies = self.tables.apply(self.disk, NOW, &[command]);
         let replies = replies.expect("the disk works");
         postcard::from_bytes(&replies[0]).expect("a reply")
+    }
+
+    /// Records that all members have a data version.
+    pub fn record_version(&mut self, version: u32) {
+        let reply = self.apply(&Call::RecordVersion(version));
+        assert!(matches!(reply, Reply::Done(_)), "{reply:?}");
     }
 
     /// Proposes a command.
@@ -328,7 +341,11 @@ fn link((raw, ordinal): (&String, u32)) -> Found {
         ordinal,
         line: 1,
         column: 1,
-        kind: LinkKind::Anchor,
+        kind: if raw.contains("sitemap") {
+            LinkKind::Sitemap
+        } else {
+            LinkKind::Anchor
+        },
         element: "a".into(),
         text: String::new(),
         raw: raw.clone(),
