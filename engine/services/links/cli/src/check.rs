@@ -1,4 +1,4 @@
-use super::{How, check_options::CheckOptions};
+use super::{How, check_options::CheckOptions, report_file::ReportFile};
 use clap::Args;
 use holdfast_cli::{
     Connection,
@@ -282,7 +282,7 @@ impl Check {
             (None, false) => self.format_of_output(),
         };
         // Open the output first, so that a bad path fails before anything is fetched.
-        let mut output = Output::open(self.output.as_deref())?;
+        let mut report = ReportFile::open(self.output.as_deref())?;
         let tables = node.tables();
         let mut job = propose(host, tables, &Command::Create(self.new_job(start))).await?;
         let mut is_interrupted = false;
@@ -306,19 +306,13 @@ impl Check {
             *stop = Box::pin(stop_signal());
         }
         let places = start.folder.as_ref().map(|folder| folder.places.clone());
-        let written = write(host, tables, &job, format, places, &mut output);
+        let written = write(host, tables, &job, format, places, &mut report.output);
         match first(stop.as_mut(), written).await {
             First::One(_) => return Ok(INTERRUPTED),
             First::Other(Err(Failure::Io(error))) if error.kind() == io::ErrorKind::BrokenPipe => {}
             First::Other(written) => written?,
         }
-        if let (Some(file), false) = (&self.output, self.quiet) {
-            eprintln!(
-                "{} broken links; report written to {}",
-                job.broken_count,
-                file.display()
-            );
-        }
+        self.publish(host, report, &job).await?;
         Ok(match job.status {
             _ if is_interrupted => INTERRUPTED,
             Status::Failed => {
@@ -332,6 +326,32 @@ impl Check {
             _ if job.broken_count > 0 => BROKEN,
             _ => 0,
         })
+    }
+
+    /// Moves the report to --output, unless an incomplete check would replace an earlier report.
+    async fn publish(&self, host: &Host, report: ReportFile, job: &CheckJob) -> io::Result<()> {
+        let Some(file) = &self.output else {
+            return Ok(());
+        };
+        let file = file.display();
+        if job.status != Status::Completed
+            && let Some(partial) = report.partial()
+        {
+            let partial = partial.display();
+            eprintln!(
+                "the check did not complete, so {file} is unchanged; report written to {partial}"
+            );
+            return Ok(());
+        }
+
+        report.commit(host).await?;
+        if !self.quiet {
+            eprintln!(
+                "{} broken links; report written to {file}",
+                job.broken_count
+            );
+        }
+        Ok(())
     }
 
     /// Infers the format from the file extension of --output.

@@ -5,6 +5,7 @@ mod check;
 mod check_options;
 pub mod credentials;
 mod options;
+mod report_file;
 mod talk;
 
 pub use check::{LocalChecker, StartChecker};

@@ -1,11 +1,6 @@
-use super::How;
+use super::{How, report_file::ReportFile};
 use clap::{Args, Subcommand};
-use holdfast_cli::{
-    Connection, Failure, finish,
-    os::{self, Output},
-    print_json,
-    table::Table,
-};
+use holdfast_cli::{Connection, Failure, finish, os, print_json, table::Table};
 use holdfast_client::wire::links::{JobEvent, NewJobRequest};
 use holdfast_host::Host;
 use holdfast_links::{
@@ -186,11 +181,12 @@ impl Talk {
                 };
                 let begun = client.links_report(report.job, format, &report.filter);
                 let mut begun = begun.await?;
-                let mut output = Output::open(report.output.as_deref())?;
+                let mut file = ReportFile::open(report.output.as_deref())?;
                 while let Some(piece) = begun.next().await? {
-                    output.write_all(&piece)?;
+                    file.output.write_all(&piece)?;
                 }
-                output.finish()?;
+                file.output.finish()?;
+                file.commit(host).await?;
             }
             Talk::Cancel(change) => {
                 let changed = client.cancel_links_job(change.job, change.if_version);
