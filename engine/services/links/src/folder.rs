@@ -456,15 +456,17 @@ fn look(disk: &mut dyn Disk, root: &Path, path: &str, is_source: bool) -> Found 
             folder => format!("{folder}/"),
         });
     }
+    // Static hosts serve `blog.html` for `/blog`, even beside a directory `blog` without an index file.
+    let page = format!("{path}.html");
+    let has_index =
+        |disk: &mut dyn Disk| INDEX.iter().any(|index| is_file(disk, &full.join(index)));
+    if !is_source && is_file(disk, &root.join(&page)) && !is_file(disk, &full) && !has_index(disk) {
+        return Found::At(page);
+    }
     if is_folder(disk, &full) {
         return Found::At(format!("{path}/"));
     }
-    match file(disk, &full) {
-        Found::Nothing if !is_source && is_file(disk, &root.join(format!("{path}.html"))) => {
-            Found::At(format!("{path}.html"))
-        }
-        found => found,
-    }
+    file(disk, &full)
 }
 
 /// Reads a file. The content is left empty if only its existence matters.
