@@ -9,6 +9,9 @@ use url::Url;
 /// A depth limit large enough that no crawl of the model reaches it.
 const UNBOUNDED_DEPTH: u32 = 50;
 
+/// The reason of a soft 404 whose title does not confirm it, as in the model.
+pub(super) const SUSPECTED: &str = "suspected_soft_404";
+
 /// A violated property and a description of the violation.
 pub(super) type Broken = (&'static str, String);
 
@@ -249,6 +252,7 @@ fn said(row: &LinkResult) -> Option<Verdict> {
     Some(match row.verdict? {
         V::Dead if row.reason.starts_with("invalid_url") => Verdict::InvalidUrl,
         V::Unverifiable if row.reason == "robots" => Verdict::Excluded,
+        V::Unverifiable if row.reason == SUSPECTED => Verdict::Soft404,
         V::Alive => Verdict::Alive,
         V::Moved => Verdict::Moved,
         V::Dead => Verdict::Dead,

@@ -150,6 +150,9 @@ impl Judge<'_> {
             if verdict != holdfast_links::Verdict::TlsProblem {
                 world.mark(&format!("verdict-{}", verdict.name()));
             }
+            if row.reason == expect::SUSPECTED {
+                world.mark("verdict-soft404");
+            }
             if row.attempts > 1 {
                 world.mark("row-retried");
                 if row.target.contains("/c/429-once-") || row.target.contains("/c/503-once-") {

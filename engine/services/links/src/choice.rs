@@ -81,6 +81,11 @@ impl Choice {
         self.excludes(&names)
     }
 
+    /// Whether to skip an undefined Markdown reference. It has no URL, so the patterns match its text.
+    pub(crate) fn excludes_reference(&self, text: &str) -> bool {
+        self.excludes(&[text])
+    }
+
     /// Whether the patterns skip a target with these names.
     fn excludes(&self, names: &[&str]) -> bool {
         let is_in = |patterns: &[Regex]| {

@@ -5,7 +5,7 @@ use crate::{
     command::{Found, FoundTarget, is_complete},
     userinfo,
 };
-use holdfast_web::{Limits, Link, LinkKind, Problem, Target, urls};
+use holdfast_web::{Limits, Link, LinkKind, Problem, Target, markdown::UNDEFINED_REFERENCE, urls};
 use url::Url;
 
 /// The maximum encoded size of the links in one result, in bytes; further links are counted as omitted. Must hold a
@@ -40,7 +40,12 @@ impl<'a> Harvest<'a> {
 
     /// Adds a link.
     pub fn add(&mut self, link: &Link) {
+        let is_undefined = link.element == UNDEFINED_REFERENCE;
+        if is_undefined && self.choice.excludes_reference(&link.raw) {
+            return;
+        }
         let target = match &link.target {
+            _ if is_undefined => FoundTarget::Invalid("undefined_reference".into()),
             Ok(Target::Web(web)) => self.web(&web.url, web.fragment.as_deref()),
             Ok(Target::Other(scheme)) => FoundTarget::Other(*scheme),
             Err(problem) => FoundTarget::Invalid(format!("invalid_url: {problem}")),

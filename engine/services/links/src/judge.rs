@@ -1,7 +1,7 @@
 //! Maps responses and errors to verdicts.
 
 use crate::Verdict;
-use holdfast_http::{FetchError, Stage};
+use holdfast_http::{FetchError, Head, Stage};
 
 /// The outcome of one attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,6 +60,20 @@ pub(crate) fn status(status: u16) -> Judgement {
         503 => with(Verdict::Dead, "the service is unavailable").passing(),
         408 | 421 | 425 | 500..=599 => with(Verdict::Dead, "server error").passing(),
         _ => with(Verdict::Dead, "the request was rejected"),
+    }
+}
+
+/// Classifies the final response from the checked site itself. It serves its other pages to this client, so a 403 is
+/// what readers get too, unless it is a bot challenge.
+pub(crate) fn own_response(head: &Head) -> Judgement {
+    let is_challenge = head.headers.contains_key("cf-mitigated");
+    match head.status.as_u16() {
+        403 if !is_challenge => Judgement::new(
+            Verdict::Dead,
+            "status_403",
+            "the server returned 403: access is forbidden",
+        ),
+        other => status(other),
     }
 }
 

@@ -2,10 +2,10 @@
 
 use crate::{
     Choice, Mutant, Redirect, Timings, Verdict,
-    command::{Checked, Onward, Task},
+    command::{Checked, Onward, Task, authority},
     harvest::Harvest,
     judge::{self, Judgement},
-    probe::Probes,
+    probe::{Probes, Soft404},
     redirects::RECOVERED,
     robots::{RobotsCache, RobotsGate, Rules, UNREACHABLE},
     service::retry_delay,
@@ -16,9 +16,11 @@ use holdfast_host::{BoxFuture, Host};
 use holdfast_http::{BodyPolicy, Client, FetchError, Fetched, Head, Origin, Request, Response};
 use holdfast_planted::planted;
 use holdfast_tables::{Effect, End, Performer};
-use holdfast_web::{Fragments, Limits, LinkKind, charset, css, gzip, header, page, sitemap, urls};
+use holdfast_web::{
+    Fragments, Limits, LinkKind, charset, css, gzip, header, markdown, page, sitemap, urls,
+};
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
@@ -187,6 +189,7 @@ impl Checker {
                     "accepted",
                     format!("status {status} is configured as accepted"),
                 ),
+                _ if is_own_link(task, &response.head.url) => judge::own_response(&response.head),
                 status => judge::status(status),
             },
             Err(FetchError::NotAdmitted(rejection)) if rejection.name == UNREACHABLE => {
@@ -270,8 +273,24 @@ impl Checker {
             is_page: false,
             links: Vec::new(),
             left_out: 0,
-            onward: onward.map(|url| Onward::Unasked(without_fragment(&url))),
+            onward: onward
+                .as_ref()
+                .map(|url| Onward::Unasked(without_fragment(url))),
         };
+        let destination = onward.as_ref().unwrap_or(&fetched.url);
+        if checked.verdict == Verdict::Alive
+            && let Some(evidence) = self.classify_redirect(task, url, destination).await
+        {
+            evidence.mark(&mut checked);
+            checked.final_url = Some(without_fragment(destination));
+            // The destination may be a real page, whose links are checked under its own URL.
+            let is_inside = task
+                .scope
+                .as_ref()
+                .is_some_and(|scope| scope.contains(destination));
+            checked.onward = is_inside.then(|| Onward::Followed(without_fragment(destination)));
+            return checked;
+        }
         if checked.onward.is_some() {
             return checked;
         }
@@ -297,22 +316,9 @@ impl Checker {
             .as_ref()
             .is_some_and(|scope| is_start || scope.contains(&document));
         let mut harvest = Harvest::new(&self.choice, &document);
-        if is_start
-            && let Ok(Rules::Known(robots)) = self.robots.rules(&document, Duration::ZERO).await
-        {
-            if task.sitemaps {
-                for text in robots.sitemaps() {
-                    harvest.add_sitemap(text);
-                }
-            }
-            let delay =
-                Duration::from_secs_f64(robots.crawl_delay().unwrap_or(0.0).clamp(0.0, 3600.0));
-            if checked.verdict == Verdict::Alive && delay >= SLOW && !self.robots.is_open(&document)
-            {
-                checked.reason = SLOWED.into();
-                let seconds = delay.as_secs_f64();
-                checked.detail = format!("robots.txt requires {seconds} s between requests");
-            }
+        if is_start {
+            self.read_robots(task, &document, &mut checked, &mut harvest)
+                .await;
         }
         if fetched.hops.is_empty() || is_same(url, &document) {
             self.take_in(
@@ -338,6 +344,31 @@ impl Checker {
         checked.left_out = harvest.left_out;
         checked.links = harvest.links;
         checked
+    }
+
+    /// Adds the sitemaps that robots.txt lists for a start page, and notes a long crawl delay.
+    async fn read_robots(
+        &self,
+        task: &Task,
+        document: &Url,
+        checked: &mut Checked,
+        harvest: &mut Harvest<'_>,
+    ) {
+        let Ok(Rules::Known(robots)) = self.robots.rules(document, Duration::ZERO).await else {
+            return;
+        };
+        if task.sitemaps {
+            for text in robots.sitemaps() {
+                harvest.add_sitemap(text);
+            }
+        }
+
+        let delay = Duration::from_secs_f64(robots.crawl_delay().unwrap_or(0.0).clamp(0.0, 3600.0));
+        if checked.verdict == Verdict::Alive && delay >= SLOW && !self.robots.is_open(document) {
+            checked.reason = SLOWED.into();
+            let seconds = delay.as_secs_f64();
+            checked.detail = format!("robots.txt requires {seconds} s between requests");
+        }
     }
 
     async fn take_names(&self, response: &Response, document: &Url, checked: &mut Checked) {
@@ -375,13 +406,13 @@ impl Checker {
             let page = self.parse(&response, document, fingerprints).await;
             if fingerprints
                 && let Some(fingerprint) = page.fingerprint
-                && self.is_soft_404(document, fingerprint, task).await
+                && let Some(evidence) = self.classify_page(document, fingerprint, task).await
             {
-                checked.verdict = Verdict::Soft404;
-                checked.reason = "soft_404".into();
-                checked.detail =
-                    "the content matches the host's response for nonexistent pages".into();
-                return;
+                evidence.mark(checked);
+                // A suspicion does not keep a start page from being read.
+                if evidence == Soft404::Confirmed || task.referer.is_some() {
+                    return;
+                }
             }
             if !response.is_truncated {
                 checked.names = names(&page.fragments);
@@ -471,15 +502,26 @@ impl Checker {
             .await
     }
 
-    async fn is_soft_404(
+    async fn classify_page(
         &self,
         document: &Url,
         fingerprint: holdfast_web::soft404::Fingerprint,
         task: &Task,
-    ) -> bool {
+    ) -> Option<Soft404> {
         let gate = self.gate(task);
         self.probes
-            .is_soft_404(&self.client, &gate, document, fingerprint)
+            .classify_page(&self.client, &gate, document, fingerprint)
+            .await
+    }
+
+    async fn classify_redirect(&self, task: &Task, from: &Url, to: &Url) -> Option<Soft404> {
+        // The destination of a start page is a start page.
+        if task.referer.is_none() || is_same(from, to) {
+            return None;
+        }
+        let gate = self.gate(task);
+        self.probes
+            .classify_redirect(&self.client, &gate, from, to)
             .await
     }
 
@@ -492,6 +534,15 @@ impl Checker {
             onward: Mutex::new(None),
         }
     }
+}
+
+/// Whether `url` is on the checked site, and was found on one of its pages.
+fn is_own_link(task: &Task, url: &Url) -> bool {
+    let Some(Ok(page)) = task.referer.as_deref().map(Url::parse) else {
+        return false;
+    };
+    authority(&page) == authority(url)
+        || task.scope.as_ref().is_some_and(|scope| scope.contains(url))
 }
 
 /// Whether the response is a 429 or 503 with `Retry-After`. This is final once the delay is too long or the retries are
@@ -617,7 +668,12 @@ fn is_same(one: &Url, other: &Url) -> bool {
 
 /// Returns a page's anchor names in sorted order, if they are complete and within the size limit.
 fn names(fragments: &Fragments) -> Option<Vec<String>> {
-    let bytes: usize = fragments.names().map(|name| name.len() + 2).sum();
+    // Code hosts prefix the ids in rendered Markdown, and resolve fragments without the prefix in a script.
+    let unprefixed = fragments
+        .names()
+        .filter_map(|name| name.strip_prefix(markdown::ID_PREFIX));
+    let names: BTreeSet<&str> = fragments.names().chain(unprefixed).collect();
+    let bytes: usize = names.iter().map(|name| name.len() + 2).sum();
     (!fragments.is_cut() && bytes <= NAME_BYTES)
-        .then(|| fragments.names().map(str::to_owned).collect())
+        .then(|| names.into_iter().map(str::to_owned).collect())
 }

@@ -1,6 +1,6 @@
 //! Detects soft 404s by probing a host with a path that cannot exist.
 
-use crate::perform::is_html;
+use crate::{Verdict, command::Checked, perform::is_html};
 use holdfast_http::{BodyPolicy, Client, Gate, Origin, Request};
 use holdfast_web::{
     page,
@@ -17,6 +17,30 @@ use url::Url;
 const MAX_ORIGINS: usize = 10_000;
 /// The maximum bytes to read from a response.
 const MAX_BYTES: u64 = 1 << 20;
+/// The reason code for a page that may be a soft 404.
+pub(crate) const SUSPECTED: &str = "suspected_soft_404";
+
+/// The evidence that a page does not exist despite its status.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Soft404 {
+    /// It is the host's response for nonexistent paths, and its title says "not found".
+    Confirmed,
+    /// It is the host's response for nonexistent paths, but may be a real page.
+    Suspected,
+}
+
+impl Soft404 {
+    /// Sets the verdict, reason and detail of a result.
+    pub fn mark(self, checked: &mut Checked) {
+        let (verdict, reason) = match self {
+            Soft404::Confirmed => (Verdict::Soft404, "soft_404"),
+            Soft404::Suspected => (Verdict::Unverifiable, SUSPECTED),
+        };
+        checked.verdict = verdict;
+        checked.reason = reason.into();
+        checked.detail = "the content matches the host's response for nonexistent pages".into();
+    }
+}
 
 #[derive(Default)]
 struct Host {
@@ -27,13 +51,22 @@ struct Host {
 }
 
 /// The features of a page that are compared.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 struct Answer {
+    /// The page's URL after redirects.
+    url: Url,
     fingerprint: Fingerprint,
     /// Whether the page is filled in by a script in the browser.
     is_shell: bool,
     /// Whether the title indicates a missing page.
     says_so: bool,
+}
+
+impl Answer {
+    /// Whether this is an error page. The shell of an application may have such a title for real routes too.
+    fn is_error_page(&self) -> bool {
+        self.says_so && !self.is_shell
+    }
 }
 
 /// The word count below which a page may be an application shell.
@@ -78,37 +111,79 @@ impl Probes {
     async fn answer(&self, client: &Client, gate: &dyn Gate, document: &Url) -> Option<Answer> {
         let host = self.host(document)?;
         let ask = || ask(client, gate, document, &self.path);
-        *host.bogus.get_or_init(ask).await
+        host.bogus.get_or_init(ask).await.clone()
     }
 
-    /// Whether a page with this fingerprint matches the host's response for nonexistent pages.
-    pub async fn is_soft_404(
+    /// Whether `url` is the page to which the host redirects nonexistent paths.
+    fn is_fallback(&self, bogus: &Answer, url: &Url) -> bool {
+        // A login page has the requested path in its query.
+        let echoes_path = bogus
+            .url
+            .query()
+            .is_some_and(|query| query.contains(&self.path[1..]));
+        url.origin() == bogus.url.origin()
+            && url.path() == bogus.url.path()
+            && (echoes_path || url.query() == bogus.url.query())
+    }
+
+    /// Classifies a redirect within a host, by whether nonexistent paths lead to the same page.
+    pub async fn classify_redirect(
+        &self,
+        client: &Client,
+        gate: &dyn Gate,
+        from: &Url,
+        to: &Url,
+    ) -> Option<Soft404> {
+        // `/`, `/en` and `/en/index.html` are expected to lead to `/en/`.
+        let directory = from
+            .path()
+            .rsplit_once("/index.")
+            .map_or(from.path(), |(above, _)| above);
+        if from.origin() != to.origin() || to.path().starts_with(directory) {
+            return None;
+        }
+
+        let bogus = self.answer(client, gate, from).await?;
+        let evidence = if bogus.is_error_page() {
+            Soft404::Confirmed
+        } else {
+            Soft404::Suspected
+        };
+        self.is_fallback(&bogus, to).then_some(evidence)
+    }
+
+    /// Classifies a page, by whether its fingerprint matches the host's response for nonexistent pages.
+    pub async fn classify_page(
         &self,
         client: &Client,
         gate: &dyn Gate,
         document: &Url,
         found: Fingerprint,
-    ) -> bool {
-        let Some(bogus) = self.answer(client, gate, document).await else {
-            return false;
-        };
+    ) -> Option<Soft404> {
+        let bogus = self.answer(client, gate, document).await?;
         if document.path() == "/" || !found.is_near(bogus.fingerprint) {
-            return false;
+            return None;
+        }
+        if bogus.is_error_page() {
+            return Some(Soft404::Confirmed);
+        }
+        if self.is_fallback(&bogus, document) {
+            return None;
         }
         // The shell of a single-page application has almost no words, or is recognisable as a shell. Any other text
-        // page that is served for every path is a soft 404, even if it is the front page.
+        // page that is served for every path is suspected, even if it is the front page.
         let is_wordy = bogus.fingerprint.words >= MIN_WORDS && !bogus.is_shell;
         if bogus.says_so || is_wordy {
-            return true;
+            return Some(Soft404::Suspected);
         }
-        let Some(host) = self.host(document) else {
-            return false;
-        };
+
+        let host = self.host(document)?;
         let ask = async || {
             let front = self::ask(client, gate, document, "/").await;
             front.is_some_and(|front| front.fingerprint.is_near(bogus.fingerprint))
         };
-        !*host.is_app.get_or_init(ask).await
+        let is_app = *host.is_app.get_or_init(ask).await;
+        (!is_app).then_some(Soft404::Suspected)
     }
 }
 
@@ -135,6 +210,7 @@ async fn ask(client: &Client, gate: &dyn Gate, document: &Url, path: &str) -> Op
     };
     let page = page::read(&response.body, content_type, &fetched.url, &options);
     Some(Answer {
+        url: fetched.url,
         fingerprint: page.fingerprint?,
         is_shell: page.is_shell,
         says_so: page.title.as_deref().is_some_and(is_not_found_title),

@@ -91,6 +91,7 @@ fn as_truth_says(result: &LinkResult) -> web::Verdict {
         Verdict::Soft404 => web::Verdict::Soft404,
         Verdict::RedirectLoop => web::Verdict::RedirectLoop,
         Verdict::TlsProblem => web::Verdict::TlsProblem,
+        Verdict::Unverifiable if result.reason == "suspected_soft_404" => web::Verdict::Soft404,
         Verdict::Unverifiable if result.reason.starts_with("robots") => web::Verdict::Excluded,
         Verdict::Unverifiable if result.reason.starts_with("trap") => web::Verdict::Excluded,
         Verdict::Unverifiable => web::Verdict::Unverifiable,

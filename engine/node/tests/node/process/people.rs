@@ -437,6 +437,129 @@ fn folder(files: &[(&str, &str)]) -> tempfile::TempDir {
 }
 
 #[test]
+fn a_page_beside_a_directory_of_its_name_is_found() {
+    let site = folder(&[
+        (
+            "index.html",
+            r#"<a href="/blog#latest">a</a> <a href="/docs#index">b</a> <a href="/img">c</a>"#,
+        ),
+        ("blog.html", r#"<h1 id="latest">Blog</h1>"#),
+        ("blog/first.html", "first"),
+        ("docs.html", "docs"),
+        ("docs/index.html", r#"<h1 id="index">Docs</h1>"#),
+        ("img/a.png", ""),
+    ]);
+    assert_eq!(
+        broken_in(site.path(), &["."]),
+        (Some(1), vec!["/img".to_owned()])
+    );
+}
+
+#[test]
+fn an_undefined_reference_is_broken_unless_excluded() {
+    let texts = folder(&[("README.md", "See [the guide][guide], not rows[0][1].\n")]);
+    let undefined = (Some(1), vec!["[the guide][guide]".to_owned()]);
+    assert_eq!(broken_in(texts.path(), &["."]), undefined);
+    assert_eq!(
+        broken_in(texts.path(), &[".", "--exclude", r"\[guide\]"]),
+        (Some(0), Vec::new())
+    );
+}
+
+#[test]
+fn a_403_is_broken_only_on_the_checked_site() {
+    let other = serve(|_| status(403, &[]));
+    let site = serve(move |request| match &*request.path {
+        "/" => page(&format!(
+            r#"<a href="/files/">a</a> <a href="/wall">b</a> <a href="{other}x">c</a>"#
+        )),
+        "/files/" => status(403, &[]),
+        "/wall" => status(403, &[("cf-mitigated", "challenge")]),
+        _ => None,
+    });
+    let forbidden = (Some(1), vec!["/files/".to_owned()]);
+    assert_eq!(broken(&[&site]), forbidden);
+    assert_eq!(broken(&[&site, "--depth", "0"]), forbidden);
+    finds_nothing(&[&site, "--accept", "403"]);
+}
+
+#[test]
+fn prefixed_ids_of_a_code_host_are_anchors() {
+    let site = serve(|request| match &*request.path {
+        "/" => page(
+            r##"<h1 id="user-content-usage">U</h1><a href="#usage">a</a> <a href="#use">b</a>"##,
+        ),
+        _ => None,
+    });
+    assert_eq!(broken(&[&site]), (Some(1), vec!["#use".to_owned()]));
+}
+
+/// Enough words to be recognised as the same text.
+const APOLOGY: &str = "<p>We looked in every drawer and behind every chair of this house, but the thing that you came for \
+    is somewhere else today, so please try the search or come back another day.</p>";
+
+#[test]
+fn a_soft_404_is_a_warning_unless_its_title_confirms_it() {
+    let site_with = |title: &'static str| {
+        serve(move |request| match &*request.path {
+            "/" => page(GONE),
+            _ => page(&format!("<title>{title}</title>{APOLOGY}")),
+        })
+    };
+    finds_gone(&[&site_with("Page not found | Shop")]);
+
+    let output = engine(Path::new("."), &[&site_with("Shop")]);
+    let report = text(&output);
+    assert_eq!(output.status.code(), Some(0), "{report}");
+    assert!(report.contains("suspected_soft_404"), "{report}");
+    assert!(
+        report.contains("no broken links, 1 with a warning;"),
+        "{report}"
+    );
+}
+
+#[test]
+fn the_page_that_unknown_paths_redirect_to_is_read() {
+    let site = serve(|request| match &*request.path {
+        "/en/" => page(&format!(
+            r##"{APOLOGY}<a href="/">a</a> <a href="/old">b</a> <a href="#no">c</a>"##
+        )),
+        _ => status(302, &[("Location", "/en/")]),
+    });
+    assert_eq!(broken(&[&site]), (Some(1), vec!["#no".to_owned()]));
+
+    let report = text(&engine(Path::new("."), &[&site]));
+    assert!(
+        report.contains(&format!("suspected_soft_404  {site}old")),
+        "{report}"
+    );
+    assert!(report.contains("1 with a warning"), "{report}");
+}
+
+#[test]
+fn a_failed_check_keeps_the_previous_report() {
+    let reports = folder(&[("report.txt", "previous")]);
+    let read = |name: &str| std::fs::read_to_string(reports.path().join(name)).ok();
+    let check = |site: &str| {
+        let output = engine(
+            reports.path(),
+            &[site, "--retries", "0", "-o", "report.txt"],
+        );
+        output.status.code()
+    };
+
+    assert_eq!(check(&serve(|_| status(500, &[]))), Some(2));
+    assert_eq!(read("report.txt").as_deref(), Some("previous"));
+    assert!(
+        read("report.txt.partial").is_some_and(|report| report.contains("nothing was checked"))
+    );
+
+    assert_eq!(check(&serve(|_| page("<title>T</title>"))), Some(0));
+    assert!(read("report.txt").is_some_and(|report| report.contains("no broken links")));
+    assert_eq!(read("report.txt.partial"), None);
+}
+
+#[test]
 fn texts_are_read_wherever_one_stands() {
     let texts = folder(&[
         ("README.md", "# Here\nAsk <anna@example.invalid>.\n"),

@@ -146,7 +146,12 @@ impl Junit {
             }
             Some(Verdict::Unverifiable) => {
                 self.counts.skipped += 1;
-                out.empty("skipped", &[("message", &result.detail)]);
+                let message = if result.detail.is_empty() {
+                    &result.reason
+                } else {
+                    &result.detail
+                };
+                out.empty("skipped", &[("message", message)]);
             }
             Some(verdict) if verdict.is_broken() => {
                 self.counts.failures += 1;

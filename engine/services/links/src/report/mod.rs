@@ -19,6 +19,7 @@ mod places;
 mod sarif;
 mod text;
 mod totals;
+mod unchecked;
 mod unread;
 pub(crate) mod when;
 mod words;

@@ -1,9 +1,10 @@
 //! SARIF 2.1.0 (OASIS Standard, 27 March 2020), for code scanning tools.
 //!
-//! Each verdict that needs attention has a rule, in the order of [`Verdict::ALL`]. Each link with such a verdict has a
-//! result: `error` if it is broken, `warning` if it may be, `note` if it has moved. The location is the page's URL and
-//! the position of the tag; a start page is its own location. The fingerprint consists of the verdict, page, target,
-//! kind and the link's index among its duplicates, so it survives edits of the page.
+//! Each verdict except `alive` has a rule, in the order of [`Verdict::ALL`]. Each link that needs attention has a
+//! result: `error` if it is broken, `warning` if it may be, `note` if it has moved or is external and was not checked.
+//! The location is the page's URL and the position of the tag; a start page is its own location. The fingerprint
+//! consists of the verdict, page, target, kind and the link's index among its duplicates, so it survives edits of the
+//! page.
 //!
 //! The change since the previous run is the property `change`. `baselineState` is not used, because it would be
 //! required on every result (section 3.27.24) and only broken links are compared. GitHub accepts 25,000 results per
@@ -11,7 +12,7 @@
 
 use super::{
     Change, Severity, Writer, json, kind_name, meaning, occurrences::Occurrences, page_of,
-    severity, title,
+    severity, title, unchecked::severity_of,
 };
 use crate::identity::fingerprint;
 use crate::{CheckJob, LinkResult, Status, Verdict};
@@ -75,6 +76,10 @@ impl Writer for Sarif {
         let Some(verdict) = result.verdict else {
             return;
         };
+        let severity = severity_of(result, verdict);
+        if severity == Severity::Fine {
+            return;
+        }
         let Some(rule_index) = reported().position(|reported| reported == verdict) else {
             return;
         };
@@ -94,7 +99,7 @@ impl Writer for Sarif {
             &Finding {
                 rule_id: verdict.name(),
                 rule_index,
-                level: level(verdict),
+                level: level(severity),
                 message: Message {
                     text: plain(&message(result, verdict)),
                 },
@@ -137,11 +142,11 @@ fn reference(page: &str) -> Cow<'_, str> {
 /// The verdicts that are reported, in the order of the rules.
 fn reported() -> impl Iterator<Item = Verdict> {
     let all = Verdict::ALL.into_iter();
-    all.filter(|verdict| severity(*verdict) > Severity::Fine)
+    all.filter(|verdict| *verdict != Verdict::Alive)
 }
 
-fn level(verdict: Verdict) -> &'static str {
-    match severity(verdict) {
+fn level(severity: Severity) -> &'static str {
+    match severity {
         Severity::Fine => "none",
         Severity::Note => "note",
         Severity::Warning => "warning",
@@ -157,7 +162,7 @@ fn tool() -> serde_json::Value {
             "shortDescription": { "text": title(verdict) },
             "fullDescription": { "text": meaning(verdict) },
             "help": { "text": meaning(verdict) },
-            "defaultConfiguration": { "level": level(verdict) },
+            "defaultConfiguration": { "level": level(severity(verdict).max(Severity::Note)) },
         })
     };
     json!({

@@ -5,7 +5,8 @@
 //! content cannot control the terminal; see `escape::terminal`.
 
 use super::{
-    Change, Comparison, ReportOptions, Severity, Totals, Writer, escape, page_of, severity,
+    Change, Comparison, ReportOptions, Severity, Totals, Writer, escape, page_of,
+    unchecked::{Unchecked, severity_of},
     unread::Unread,
 };
 use crate::{CheckJob, LinkResult, Status, Verdict};
@@ -32,6 +33,7 @@ pub(super) struct Text {
     pages: u64,
     totals: Totals,
     unread: Unread,
+    unchecked: Unchecked,
     page: Option<String>,
 }
 
@@ -44,6 +46,7 @@ impl Text {
             pages: job.pages,
             totals: Totals::default(),
             unread: Unread::new(job),
+            unchecked: Unchecked::default(),
             page: None,
         }
     }
@@ -94,7 +97,7 @@ impl Text {
         }
         let rest = [
             (totals.warnings(), "with a warning"),
-            (totals.of(Verdict::Unverifiable), "not checkable"),
+            (totals.not_checkable(), "not checkable"),
             (totals.pending(), "without a verdict yet"),
         ];
         for (count, what) in rest {
@@ -118,12 +121,13 @@ impl Text {
 
 impl Writer for Text {
     fn push(&mut self, result: &LinkResult, change: Option<Change>, out: &mut String) {
-        self.totals.add(result.verdict);
+        self.totals.add_result(result);
+        self.unchecked.add(result);
         self.unread.see(result);
         let Some(verdict) = result.verdict else {
             return;
         };
-        let style = match severity(verdict) {
+        let style = match severity_of(result, verdict) {
             Severity::Fine => return,
             _ if self.options.only_broken && !verdict.is_broken() => return,
             Severity::Note => CYAN,
@@ -166,6 +170,7 @@ impl Writer for Text {
             out.push('\n');
         }
         self.unread.write(out);
+        self.unchecked.write(out);
         self.summary(out);
     }
 }

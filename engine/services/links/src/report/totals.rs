@@ -1,5 +1,5 @@
-use super::{Severity, severity};
-use crate::Verdict;
+use super::{Severity, severity, unchecked::is_suspected};
+use crate::{LinkResult, Verdict};
 
 /// The number of links per verdict.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -8,12 +8,26 @@ pub struct Totals {
     by_verdict: [u64; Verdict::ALL.len()],
     /// The number of links that have no verdict yet.
     pending: u64,
+    /// The number of suspected soft 404s, which are warnings although their verdict is [`Verdict::Unverifiable`].
+    suspected: u64,
 }
 
 impl Totals {
     /// Counts one more link.
     pub fn add(&mut self, verdict: Option<Verdict>) {
         self.add_many(verdict, 1);
+    }
+
+    /// Counts one more result.
+    pub(super) fn add_result(&mut self, result: &LinkResult) {
+        self.add(result.verdict);
+        self.suspected += u64::from(is_suspected(result));
+    }
+
+    /// Returns the number of unverifiable links that do not count as warnings.
+    pub(super) fn not_checkable(&self) -> u64 {
+        self.of(Verdict::Unverifiable)
+            .saturating_sub(self.suspected)
     }
 
     /// Counts `count` more links.
@@ -53,7 +67,7 @@ impl Totals {
 
     /// Returns the number of links that may be broken, or that work but should be updated.
     pub fn warnings(&self) -> u64 {
-        self.with(Severity::Warning) + self.with(Severity::Note)
+        self.with(Severity::Warning) + self.with(Severity::Note) + self.suspected
     }
 
     /// Returns each verdict with a nonzero count, and that count, in the order of [`Verdict::ALL`].

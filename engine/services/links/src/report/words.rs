@@ -61,8 +61,6 @@ pub fn meaning(verdict: Verdict) -> &'static str {
         Verdict::TlsProblem => {
             "The TLS connection failed, for example because of an invalid certificate."
         }
-        Verdict::Unverifiable => {
-            "The link cannot be checked: it is an email address, a script, or disallowed by robots.txt."
-        }
+        Verdict::Unverifiable => "The link was not checked, or the check was inconclusive.",
     }
 }

@@ -1,4 +1,4 @@
-//! A self-contained HTML report: a summary, the broken links with their locations, and the warnings.
+//! A self-contained HTML report: a summary, the broken links with their locations, the warnings, and the unchecked links.
 //!
 //! The page makes no network requests, opens from disk, and works without scripts; a script only adds the filter. The
 //! template escapes all text and puts it only in text nodes or quoted attributes, never in a script or a style. Only
@@ -7,7 +7,8 @@
 mod groups;
 
 use super::{
-    Change, Comparison, ReportOptions, Severity, Totals, Writer, meaning, severity, title,
+    Change, Comparison, ReportOptions, Severity, Totals, Writer, meaning, title,
+    unchecked::severity_of,
     when::{Minute, Span},
 };
 use crate::{CheckJob, LinkResult, Status, Verdict};
@@ -27,6 +28,7 @@ pub(super) struct Html {
     totals: Totals,
     broken: Groups,
     warnings: Groups,
+    unchecked: Groups,
 }
 
 impl Html {
@@ -37,14 +39,20 @@ impl Html {
             totals: Totals::default(),
             broken: Groups::default(),
             warnings: Groups::default(),
+            unchecked: Groups::default(),
         }
     }
 
     /// The id, the heading and the targets of each section.
-    fn sections(&self) -> [(&str, &str, &Groups); 2] {
+    fn sections(&self) -> [(&str, &str, &Groups); 3] {
         [
             ("broken", "Broken links", &self.broken),
             ("warnings", "Warnings", &self.warnings),
+            (
+                "unchecked",
+                "External links that were not checked",
+                &self.unchecked,
+            ),
         ]
     }
 
@@ -63,12 +71,15 @@ impl Html {
 
 impl Writer for Html {
     fn push(&mut self, result: &LinkResult, change: Option<Change>, _: &mut String) {
-        self.totals.add(result.verdict);
+        self.totals.add_result(result);
         let Some(verdict) = result.verdict else {
             return;
         };
-        match severity(verdict) {
+        match severity_of(result, verdict) {
             Severity::Fine => {}
+            Severity::Note if verdict == Verdict::Unverifiable => {
+                self.unchecked.add(result, verdict, change)
+            }
             Severity::Note | Severity::Warning => self.warnings.add(result, verdict, change),
             Severity::Error => self.broken.add(result, verdict, change),
         }

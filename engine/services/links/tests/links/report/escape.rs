@@ -78,6 +78,10 @@ prop_compose! {
         link.redirects.push(holdfast_links::Redirect { url: raw.clone(), status: 302, to: moved });
         (link.element, link.text, link.raw, link.reason, link.detail) = (element, text, raw, reason, detail);
         link.verdict = verdict;
+        if verdict == Some(Verdict::Unverifiable) {
+            // With this reason, the link is reported whatever its target is.
+            link.reason = "suspected_soft_404".to_owned();
+        }
         link
     }
 }
@@ -265,6 +269,9 @@ fn harmless(link: &LinkResult) -> LinkResult {
     ] {
         *text = calm(text);
     }
+    if link.verdict == Some(Verdict::Unverifiable) {
+        plain.reason.clone_from(&link.reason);
+    }
     plain
 }
 
@@ -373,9 +380,7 @@ proptest! {
         let turns = ['\u{202e}', '\u{2066}', '\u{2028}'];
         prop_assert!(!text.contains(turns));
         // A line for each link that is reported, blank ones between pages, what was not read, and the summary.
-        let reported = |link: &&LinkResult| {
-            !matches!(link.verdict, None | Some(Verdict::Alive | Verdict::Unverifiable))
-        };
+        let reported = |link: &&LinkResult| !matches!(link.verdict, None | Some(Verdict::Alive));
         let lines = text.lines().filter(|line| !line.is_empty()).count();
         prop_assert_eq!(lines, links.iter().filter(reported).count() + 2);
     }

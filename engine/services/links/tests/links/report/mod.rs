@@ -6,3 +6,4 @@ mod html;
 mod sample;
 mod sarif;
 mod shape;
+mod unchecked;

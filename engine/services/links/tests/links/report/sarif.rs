@@ -36,7 +36,7 @@ fn every_result_has_a_rule_a_level_and_a_place() {
     let driver = &run["tool"]["driver"];
     assert_eq!(driver["name"], "holdfast");
     let rules = driver["rules"].as_array().expect("rules");
-    assert_eq!(rules.len(), Verdict::ALL.len() - 2);
+    assert_eq!(rules.len(), Verdict::ALL.len() - 1);
     let found = run["results"].as_array().expect("results");
     let mut at = 0;
     for link in &results {

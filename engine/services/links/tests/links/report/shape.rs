@@ -144,7 +144,7 @@ fn html_is_bounded_by_bytes_too() {
 #[test]
 fn html_without_results_says_so() {
     let page = write(Format::Html, &[]);
-    assert_eq!(page.matches("<p class=\"none\">None.</p>").count(), 2);
+    assert_eq!(page.matches("<p class=\"none\">None.</p>").count(), 3);
 }
 
 #[test]
