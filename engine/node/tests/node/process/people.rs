@@ -471,7 +471,7 @@ fn a_403_is_broken_only_on_the_checked_site() {
     let other = serve(|_| status(403, &[]));
     let site = serve(move |request| match &*request.path {
         "/" => page(&format!(
-            r#"<a href="/files/">a</a> <a href="/wall">b</a> <a href="{other}x">c</a>"#
+            r#"<a href="/files/">a</a> <a href="/wall">b</a> <a href="{other}/x">c</a>"#
         )),
         "/files/" => status(403, &[]),
         "/wall" => status(403, &[("cf-mitigated", "challenge")]),
@@ -530,7 +530,7 @@ fn the_page_that_unknown_paths_redirect_to_is_read() {
 
     let report = text(&engine(Path::new("."), &[&site]));
     assert!(
-        report.contains(&format!("suspected_soft_404  {site}old")),
+        report.contains(&format!("suspected_soft_404  {site}/old")),
         "{report}"
     );
     assert!(report.contains("1 with a warning"), "{report}");
