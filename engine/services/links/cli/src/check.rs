@@ -282,7 +282,7 @@ impl Check {
             (None, false) => self.format_of_output(),
         };
         // Open the output first, so that a bad path fails before anything is fetched.
-        let mut report = ReportFile::open(self.output.as_deref())?;
+        let mut report = ReportFile::open(host, self.output.as_deref()).await?;
         let tables = node.tables();
         let mut job = propose(host, tables, &Command::Create(self.new_job(start))).await?;
         let mut is_interrupted = false;

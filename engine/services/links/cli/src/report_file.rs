@@ -1,7 +1,7 @@
 //! The destination of a report.
 
 use holdfast_cli::os::{self, Output, Place};
-use holdfast_host::Host;
+use holdfast_host::{Entry, Host};
 use std::{
     io,
     path::{Path, PathBuf},
@@ -21,12 +21,12 @@ struct Replacement {
 
 impl ReportFile {
     /// Opens `file`, or standard output if it is `None`.
-    pub fn open(file: Option<&Path>) -> io::Result<ReportFile> {
-        let place = match file.filter(|file| os::exists(file)) {
-            Some(file) => Some(Place::find(&mut file.to_owned(), "")?),
+    pub async fn open(host: &Host, file: Option<&Path>) -> io::Result<ReportFile> {
+        let existing = match file {
+            Some(file) => existing_report(host, file).await?,
             None => None,
         };
-        let Some(Place::File(existing)) = place else {
+        let Some(existing) = existing else {
             return Ok(ReportFile {
                 output: Output::open(file)?,
                 replacement: None,
@@ -61,4 +61,21 @@ impl ReportFile {
         })
         .await
     }
+}
+
+/// Returns the canonical path of `file` if it is a regular file with content. An empty one, such as a redirected
+/// `/dev/stdout`, has nothing to keep.
+async fn existing_report(host: &Host, file: &Path) -> io::Result<Option<PathBuf>> {
+    if !os::exists(file) {
+        return Ok(None);
+    }
+    // A file that is open but deleted has no canonical path.
+    let Ok(Place::File(path)) = Place::find(&mut file.to_owned(), "") else {
+        return Ok(None);
+    };
+    host.blocking(move |disk| {
+        let has_content = matches!(disk.describe(&path)?, Entry::File { bytes: 1.., .. });
+        Ok(has_content.then_some(path))
+    })
+    .await
 }

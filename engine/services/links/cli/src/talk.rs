@@ -181,7 +181,7 @@ impl Talk {
                 };
                 let begun = client.links_report(report.job, format, &report.filter);
                 let mut begun = begun.await?;
-                let mut file = ReportFile::open(report.output.as_deref())?;
+                let mut file = ReportFile::open(host, report.output.as_deref()).await?;
                 while let Some(piece) = begun.next().await? {
                     file.output.write_all(&piece)?;
                 }
