@@ -2,12 +2,19 @@
 //! analysis.
 
 use crate::text::is_space;
-use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252, X_USER_DEFINED};
+use encoding_rs::{
+    EUC_JP, Encoding, SHIFT_JIS, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252, X_USER_DEFINED,
+};
 use holdfast_text::guess;
 use std::borrow::Cow;
 
 /// The number of bytes searched for a `<meta charset>` (HTML standard, section 13.2.3.2).
 pub const PRESCAN_BYTES: usize = 1024;
+/// The number of bytes examined in a document that is not Unicode and has no declaration within the prescan.
+const LEGACY_SCAN_BYTES: usize = 256 << 10;
+/// Japanese text has at least this many hiragana, which are at least one in this many of its non-ASCII characters.
+const MIN_HIRAGANA: usize = 3;
+const HIRAGANA_RATIO: usize = 10;
 
 /// The source that determined the encoding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,9 +23,10 @@ pub enum Source {
     ByteOrderMark,
     /// The `charset` parameter of the `Content-Type` header.
     Header,
-    /// A `<meta charset>` among the first [`PRESCAN_BYTES`], or an XML declaration.
+    /// A `<meta charset>` or an XML declaration. After the first [`PRESCAN_BYTES`], it counts only in a document that
+    /// is not Unicode.
     Document,
-    /// Undeclared: UTF-16 or UTF-8 if valid, or else windows-1252.
+    /// Undeclared: UTF-16 or UTF-8 if valid, Shift_JIS or EUC-JP if that gives Japanese text, or else windows-1252.
     Guess,
 }
 
@@ -44,7 +52,11 @@ pub struct Decoded<'a> {
 
 /// Decodes an HTML document, given its `Content-Type`, if any.
 pub fn decode_html<'a>(bytes: &'a [u8], content_type: Option<&str>) -> Decoded<'a> {
-    decode(bytes, content_type, prescan)
+    decode(bytes, content_type, |bytes| {
+        // Browsers parse a page again when they come to a late declaration.
+        let late = || (guess(bytes) == WINDOWS_1252).then(|| scan(bytes, LEGACY_SCAN_BYTES));
+        prescan(bytes).or_else(|| late().flatten())
+    })
 }
 
 /// Decodes an XML document. The XML declaration takes the place of `<meta>`, and the default is UTF-8.
@@ -80,7 +92,7 @@ fn decode<'a>(
         .map(|(encoding, _)| (encoding, Source::ByteOrderMark))
         .or_else(header)
         .or_else(|| declared(bytes).map(|encoding| (encoding, Source::Document)))
-        .unwrap_or_else(|| (guess(bytes), Source::Guess));
+        .unwrap_or_else(|| (detect(bytes), Source::Guess));
     let (encoding, source) = charset;
     let (text, had_errors) = encoding.decode_with_bom_removal(bytes);
     Decoded {
@@ -88,6 +100,38 @@ fn decode<'a>(
         charset: Charset { encoding, source },
         had_errors,
     }
+}
+
+/// Returns the encoding of a document that declares none.
+fn detect(bytes: &[u8]) -> &'static Encoding {
+    let encoding = guess(bytes);
+    if encoding != WINDOWS_1252 {
+        return encoding;
+    }
+
+    let sample = &bytes[..bytes.len().min(LEGACY_SCAN_BYTES)];
+    [SHIFT_JIS, EUC_JP]
+        .into_iter()
+        .find(|candidate| is_japanese(&candidate.decode_without_bom_handling(sample).0))
+        .unwrap_or(encoding)
+}
+
+/// Returns whether a text was decoded without errors, and has the hiragana that no other script's bytes result in.
+fn is_japanese(text: &str) -> bool {
+    // The sample may end within a character.
+    let text = text.strip_suffix('\u{fffd}').unwrap_or(text);
+    let others = text.chars().filter(|letter| !letter.is_ascii());
+    let hiragana = others
+        .clone()
+        .filter(|letter| ('\u{3041}'..='\u{3096}').contains(letter))
+        .count();
+    // Big5 and EUC-KR have common characters in the row of EUC-JP's hiragana, but these particles are rare among them.
+    let particles = text.matches(['の', 'は', 'を', 'に', 'す']).count();
+
+    !text.contains('\u{fffd}')
+        && hiragana >= MIN_HIRAGANA
+        && hiragana * HIRAGANA_RATIO >= others.count()
+        && particles * HIRAGANA_RATIO >= hiragana
 }
 
 /// Returns the encoding named by the `charset` parameter of a `Content-Type` (WHATWG MIME sniffing, section 4.4, for
@@ -100,8 +144,11 @@ pub fn charset_of(content_type: &str) -> Option<&'static Encoding> {
 /// Returns the encoding declared by a `<meta>` near the start of a document. Implements "prescan a byte stream to
 /// determine its encoding" from the HTML standard.
 pub fn prescan(bytes: &[u8]) -> Option<&'static Encoding> {
-    let bytes = &bytes[..bytes.len().min(PRESCAN_BYTES)];
-    let mut rest = bytes;
+    scan(bytes, PRESCAN_BYTES)
+}
+
+fn scan(bytes: &[u8], limit: usize) -> Option<&'static Encoding> {
+    let mut rest = &bytes[..bytes.len().min(limit)];
     while !rest.is_empty() {
         if let Some(comment) = rest.strip_prefix(b"<!--") {
             // In `<!-->`, the opening dashes also close the comment.
@@ -330,6 +377,44 @@ mod tests {
         check(b"\xe9x", None, "windows-1252", Source::Guess, "\u{e9}x");
         check(b"ab\xc3", None, "UTF-8", Source::Guess, "ab\u{fffd}");
         check(b"", None, "UTF-8", Source::Guess, "");
+    }
+
+    #[test]
+    fn undeclared_japanese_is_detected_and_other_scripts_are_not_taken_for_it() {
+        use encoding_rs::{BIG5, EUC_KR, GBK, KOI8_R, WINDOWS_1251};
+
+        for text in [
+            "これは日本語のページです。",
+            "<p>東京の天気は晴れ</p>",
+            "ｶﾀｶﾅ とサイトのご案内",
+        ] {
+            for encoding in [SHIFT_JIS, EUC_JP] {
+                let bytes = encoding.encode(text).0;
+                check(&bytes, None, encoding.name(), Source::Guess, text);
+                assert_eq!(decode_text(&bytes, Some("text/plain")).text, text);
+            }
+        }
+        for (encoding, text) in [
+            (
+                WINDOWS_1252,
+                "Größere Häuser, ‚ähnlich‘ und ‚älter‘, à côté de l’été",
+            ),
+            (WINDOWS_1251, "Это страница на русском языке"),
+            (KOI8_R, "Это страница на русском языке"),
+            (GBK, "这是一个中文网页，欢迎大家访问"),
+            (BIG5, "這是一個中文網頁，大人小心上下山"),
+            (EUC_KR, "이것은 한국어 페이지입니다 ㅋㅋㅋ"),
+        ] {
+            assert_eq!(detect(&encoding.encode(text).0), WINDOWS_1252, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_late_declaration_counts_unless_the_page_is_unicode() {
+        let text = format!("{}<meta charset=koi8-r>да", " ".repeat(PRESCAN_BYTES));
+        let bytes = encoding_rs::KOI8_R.encode(&text).0;
+        check(&bytes, None, "KOI8-R", Source::Document, &text);
+        check(text.as_bytes(), None, "UTF-8", Source::Guess, &text);
     }
 
     #[track_caller]

@@ -97,7 +97,26 @@ pub struct InvalidToken {
 
 /// The name that identifies a crawler in robots.txt.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ProductToken(Box<str>);
+pub struct ProductToken {
+    name: Box<str>,
+    /// The name whose rules apply if a file has none for `name`.
+    fallback: Option<Box<ProductToken>>,
+}
+
+/// The products that browsers name in `User-Agent`, and that crawlers copy from them.
+const BROWSER_PRODUCTS: [&str; 11] = [
+    "applewebkit",
+    "chrome",
+    "edg",
+    "firefox",
+    "gecko",
+    "like",
+    "mobile",
+    "mozilla",
+    "opr",
+    "safari",
+    "version",
+];
 
 impl ProductToken {
     /// Creates a token from one or more letters, `-` and `_`.
@@ -107,7 +126,10 @@ impl ProductToken {
     /// Fails if the token is empty or contains other characters.
     pub fn new(token: &str) -> Result<Self, InvalidToken> {
         if !token.is_empty() && token.bytes().all(is_token_byte) {
-            Ok(ProductToken(token.to_ascii_lowercase().into()))
+            Ok(ProductToken {
+                name: token.to_ascii_lowercase().into(),
+                fallback: None,
+            })
         } else {
             Err(InvalidToken {
                 token: token.to_owned(),
@@ -117,7 +139,39 @@ impl ProductToken {
 
     /// Returns the token in lower case.
     pub fn as_str(&self) -> &str {
-        &self.0
+        &self.name
+    }
+
+    /// Returns the token of a crawler that sends this `User-Agent` header, since a site knows it by no other name.
+    ///
+    /// That is the name after `compatible;`, or else the first product that is not a browser's. The rules for `self`
+    /// still apply if the header or a file has no such name.
+    #[must_use]
+    pub fn for_user_agent(self, user_agent: &str) -> ProductToken {
+        let header = user_agent.to_ascii_lowercase();
+        let declared = header.split_once("compatible;").map(|(_, rest)| rest);
+        let outside_comments = header.split(')').filter_map(|part| part.split('(').next());
+        let name = declared
+            .into_iter()
+            .chain(outside_comments.flat_map(str::split_whitespace))
+            .filter_map(|product| {
+                let is_end = |letter: char| !u8::try_from(letter).is_ok_and(is_token_byte);
+                product.trim_start().split(is_end).next()
+            })
+            .find(|name| !name.is_empty() && !BROWSER_PRODUCTS.contains(name));
+
+        match name {
+            Some(name) if name != self.as_str() => ProductToken {
+                name: name.into(),
+                fallback: Some(Box::new(self)),
+            },
+            _ => self,
+        }
+    }
+
+    /// Returns the token and its fallbacks.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        std::iter::successors(Some(self), |token| token.fallback.as_deref()).map(Self::as_str)
     }
 }
 
@@ -216,7 +270,11 @@ impl Robots {
                 }
             }
         }
-        let group = if own.is_there { own } else { any };
+        let group = match &crawler.fallback {
+            _ if own.is_there => own,
+            Some(fallback) => return Robots::parse(file, fallback),
+            None => any,
+        };
         Robots {
             crawl_delay: group.crawl_delay,
             access: group.access(),

@@ -72,6 +72,12 @@ impl Replacement {
         self.published = self.missing.len() as u64;
     }
 
+    /// Adds one published URL, such as a page of an archive.
+    pub fn add_published_url(&mut self, url: String) {
+        self.missing.insert(url);
+        self.published = self.missing.len() as u64;
+    }
+
     /// Adds a file of the new sitemap, compressed or not.
     pub fn add_new(&mut self, file: &[u8]) {
         if self.has_missing() {

@@ -134,3 +134,41 @@ fn the_worst_rule_is_harmless() {
     let robots = Robots::parse(file.as_bytes(), &foo_bot());
     assert!(robots.allows(&format!("/{}", "a".repeat(8_000))));
 }
+
+#[test]
+fn a_crawler_is_known_by_the_name_in_its_user_agent() {
+    let token = |header| {
+        let own = holdfast_web::robots::ProductToken::new("holdfast").expect("it is valid");
+        own.for_user_agent(header)
+    };
+    let browser = "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/120.0 Safari/537.36";
+    let suffixed = format!("{browser} AcmeBot/2");
+    for (header, name) in [
+        ("AcmeBot/1.0 (+https://example.org/bot)", "acmebot"),
+        ("acme-site_bot", "acme-site_bot"),
+        (
+            "Mozilla/5.0 (compatible; AcmeBot/2.1; +https://example.org)",
+            "acmebot",
+        ),
+        (
+            "Mozilla/5.0 AppleWebKit/537.36 (KHTML, like Gecko; compatible; AcmeBot/1)",
+            "acmebot",
+        ),
+        (&suffixed, "acmebot"),
+        (browser, "holdfast"),
+        ("(é) 1.0", "holdfast"),
+        ("", "holdfast"),
+    ] {
+        assert_eq!(token(header).as_str(), name, "{header}");
+    }
+
+    let any = "User-agent: *\nDisallow: /any\n";
+    let product = format!("{any}User-agent: holdfast\nDisallow: /product\n");
+    let own = format!("{product}User-agent: ACMEBOT\nDisallow: /own\n");
+    for (file, disallowed) in [(any, "/any"), (&product, "/product"), (&own, "/own")] {
+        let robots = holdfast_web::Robots::parse(file.as_bytes(), &token("AcmeBot/1.0"));
+        for path in ["/any", "/product", "/own"] {
+            assert_eq!(robots.allows(path), path != disallowed, "{path} in {file}");
+        }
+    }
+}
