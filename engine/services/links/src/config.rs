@@ -15,7 +15,7 @@ use url::Url;
 pub struct LinksSection {
     /// Whether this node checks links when it is the leader. Jobs are stored either way.
     pub enabled: bool,
-    /// The crawler's name in robots.txt: letters, `-` and `_`.
+    /// The crawler's name in robots.txt: letters, `-` and `_`. With the default, a name in `user_agent` takes precedence.
     pub product: String,
     /// The `User-Agent` header. If empty, it is built from `product` and the version.
     pub user_agent: String,
@@ -185,8 +185,13 @@ impl LinksSection {
     /// # Panics
     /// Panics if the section is invalid.
     pub fn settings(&self, roots: Option<String>) -> LinksSettings {
+        let mut product = ProductToken::new(&self.product).expect("it is valid");
+        if product == LinksSettings::default().product {
+            product = product.for_user_agent(&self.user_agent);
+        }
+
         LinksSettings {
-            product: ProductToken::new(&self.product).expect("it is valid"),
+            product,
             user_agent: self.user_agent.clone(),
             per_host: self.per_host,
             in_flight: self.in_flight,
