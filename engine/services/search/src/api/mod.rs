@@ -2,6 +2,7 @@
 
 mod documents;
 mod explain;
+mod fuzzy;
 mod indexes;
 mod query;
 mod ranking;

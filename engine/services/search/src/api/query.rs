@@ -3,7 +3,7 @@
 use super::{
     OF_READS, READS,
     documents::raw,
-    listed,
+    fuzzy, listed,
     ranking::{self, QueryVector, Ranking},
     reach, words,
 };
@@ -370,6 +370,15 @@ impl FindRequest {
     }
 
     fn parse(&self, definition: &Definition, now: i64) -> Result<Parsed, ParseError> {
+        self.parse_text(definition, now, self.text())
+    }
+
+    fn parse_text(
+        &self,
+        definition: &Definition,
+        now: i64,
+        text: &str,
+    ) -> Result<Parsed, ParseError> {
         let mut asking = Asking::new(definition, now);
         if self.fields.is_some() {
             asking.fields = listed(self.fields.as_deref()).map(str::to_owned).collect();
@@ -384,7 +393,7 @@ impl FindRequest {
             QuerySyntax::Strict => Syntax::Strict,
         };
         // Phones and word processors produce curly quotes.
-        asking.parse(syntax, &self.text().replace(['“', '”', '„'], "\""))
+        asking.parse(syntax, &text.replace(['“', '”', '„'], "\""))
     }
 
     fn answer(
@@ -397,7 +406,11 @@ impl FindRequest {
         budget: &Budget,
     ) -> Result<Searched, Error> {
         let search = Search(std::slice::from_ref(view));
-        let query = words::preferring_cjk_words(&parsed.query, self.text());
+        let expanded = fuzzy::expand(view, &parsed.query, self.text(), &|word| {
+            let parsed = self.parse_text(&view.definition, after.now, word);
+            parsed.ok().map(|parsed| parsed.query)
+        })?;
+        let query = words::preferring_cjk_words(&expanded, self.text());
         let queries = &[match ranking {
             Some(ranking) => ranking.apply(
                 view,
@@ -432,13 +445,13 @@ impl FindRequest {
         });
         let explained = hits.iter().filter(|_| detail == Detail::Explanations);
         let explanations = explained
-            .map(|hit| self.explain(view, &parsed.query, hit, ranking))
+            .map(|hit| self.explain(view, &expanded, hit, ranking))
             .collect::<Result<_, _>>()?;
         let reply = FindReply {
             version: view.version,
             query: parsed.query.canonical(""),
             total: found.total,
-            hits: documents(search, &parsed.query, hits, ranking, budget)?,
+            hits: documents(search, &expanded, hits, ranking, budget)?,
             facets: self.count_facets(search, queries)?,
             notes: parsed
                 .notes
