@@ -1,12 +1,19 @@
 //! Turns the pages of a job into a sitemap.
 
+pub(crate) mod orphans;
+
 use crate::{CrawlError, CrawlHandle, date, decode, job::Job, page::Page, rules::origin};
 use bytes::Bytes;
 use holdfast_api::{Consistency, Problem, ProblemKind};
 use holdfast_host::{BoxFuture, Host, Moment};
 use holdfast_tables::{Reader, SqlError, TablesHandle, params};
-use holdfast_web::sitemap::{Facts, File, Gzip, Summary, Survey, Writer};
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use holdfast_web::sitemap::{Facts, File, Gzip, Summary, Survey, Writer, url_hash};
+use orphans::{LinkGraph, Node};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 use tokio::sync::Mutex;
 use url::Url;
 
@@ -76,24 +83,55 @@ pub fn of_job<'a>(
     gzip: Gzip,
 ) -> BoxFuture<'a, Result<Sitemap, Problem>> {
     Box::pin(async move {
-        let stale = holdfast_replica::Consistency::Stale;
-        let failed = |error: holdfast_tables::CallError| {
-            Problem::new(ProblemKind::Unavailable, error.to_string())
-        };
-        let named = id.to_owned();
-        let job = tables
-            .read(stale, move |reader| Job::by_id(reader, &named))
-            .await
-            .map_err(failed)?;
-        let job = job.ok_or_else(|| CrawlError::NoJob(id.to_owned()))?;
-        let read = |place: Place| async move {
-            tables
-                .read(stale, move |reader| place.read(reader))
-                .await
-                .map_err(failed)
-        };
-        build(host, &job, base, gzip, read).await
+        let job = find_job(tables, id).await?;
+        let read = |place: Place| read_tables(tables, move |reader| place.read(reader));
+        build(host, &job, base, gzip, &BTreeSet::new(), read).await
     })
+}
+
+/// Like [`of_job`], for the finished job of a [standalone](crate::Worker::standalone) worker. It omits the pages that
+/// only an earlier run found a link to.
+#[doc(hidden)]
+pub fn of_standalone_job<'a>(
+    host: &'a Host,
+    tables: &'a TablesHandle,
+    id: &'a str,
+    base: Option<Url>,
+    gzip: Gzip,
+) -> BoxFuture<'a, Result<Sitemap, Problem>> {
+    Box::pin(async move {
+        let job = find_job(tables, id).await?;
+        let number = job.number;
+        let mut graph = LinkGraph::default();
+        let mut after = 0;
+        loop {
+            let read = move |reader: Reader<'_>| Node::after(reader, number, after, PAGES);
+            let nodes = read_tables(tables, read).await?;
+            let Some(last) = nodes.last() else { break };
+            after = last.id;
+            nodes.into_iter().for_each(|node| graph.add(node));
+        }
+
+        let orphans = host.blocking(move |_| graph.orphans()).await;
+        let read = |place: Place| read_tables(tables, move |reader| place.read(reader));
+        build(host, &job, base, gzip, &orphans, read).await
+    })
+}
+
+async fn read_tables<T: Send + 'static>(
+    tables: &TablesHandle,
+    read: impl FnOnce(Reader<'_>) -> Result<T, SqlError> + Clone + Send + 'static,
+) -> Result<T, Problem> {
+    let result = tables
+        .read(holdfast_replica::Consistency::Stale, read)
+        .await;
+    result.map_err(|error| Problem::new(ProblemKind::Unavailable, error.to_string()))
+}
+
+async fn find_job(tables: &TablesHandle, id: &str) -> Result<Job, Problem> {
+    let name = id.to_owned();
+    let job = read_tables(tables, move |reader| Job::by_id(reader, &name)).await?;
+    Ok(job.ok_or_else(|| CrawlError::NoJob(id.to_owned()))?)
 }
 
 async fn build<F: Future<Output = Result<Vec<Listed>, Problem>>>(
@@ -101,6 +139,7 @@ async fn build<F: Future<Output = Result<Vec<Listed>, Problem>>>(
     job: &Job,
     base: Option<Url>,
     gzip: Gzip,
+    orphans: &BTreeSet<u64>,
     read: impl Fn(Place) -> F,
 ) -> Result<Sitemap, Problem> {
     let base = base.or_else(|| Url::parse(origin(&job.home)).ok());
@@ -110,11 +149,15 @@ async fn build<F: Future<Output = Result<Vec<Listed>, Problem>>>(
         origin: origin(base.as_str()).to_owned(),
         after: String::new(),
     };
+    let is_page = |listed: &Listed| {
+        !orphans::is_list(&listed.facts) && !orphans.contains(&url_hash(&listed.url))
+    };
     let (mut survey, mut place) = (Survey::default(), start.clone());
     while let pages @ [.., last] = &read(place.clone()).await?[..] {
         place.after.clone_from(&last.url);
         pages
             .iter()
+            .filter(|listed| is_page(listed))
             .for_each(|listed| survey.see(&listed.url, &listed.facts));
     }
     let news = job.told.options.news.clone();
@@ -126,7 +169,7 @@ async fn build<F: Future<Output = Result<Vec<Listed>, Problem>>>(
         let pages = read(place.clone()).await?;
         let Some(last) = pages.last() else { break };
         place.after.clone_from(&last.url);
-        for Listed { url, page, facts } in pages {
+        for Listed { url, page, facts } in pages.into_iter().filter(is_page) {
             match ranked.listing(url.clone(), facts) {
                 Ok(mut listing) => {
                     // An observed change takes precedence over the date that the page declares.
@@ -183,7 +226,8 @@ impl Published {
             return Ok(made.sitemap.clone());
         }
         let read = |place: Place| handle.read(Consistency::Stale, move |reader| place.read(reader));
-        let sitemap = Arc::new(build(host, job, key.1.clone(), Gzip::Parts, read).await?);
+        let orphans = BTreeSet::new();
+        let sitemap = Arc::new(build(host, job, key.1.clone(), Gzip::Parts, &orphans, read).await?);
         all.insert(
             key,
             Made {

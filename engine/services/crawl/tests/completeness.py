@@ -108,6 +108,26 @@ class Completeness(Case):
         found = self.read(site, "--assets")
         self.assertLessEqual({"/inner", "/later", "/lazy.png", "/icons.svg", "/vendor.js"}, set(found))
 
+    def test_a_redirect_may_respell_percent_escapes(self):
+        site = Site({"/": page("home", "/sch%C3%B6n", "/~ann", "/%C3%A4"), "/deep": page("deep")})
+        for linked, served in ("/sch%C3%B6n", "/sch%c3%b6n"), ("/~ann", "/%7Eann"):
+            site.pages.update({linked: (301, {"Location": served}, ""), served: page(served, "/deep")})
+        site.pages.update({"/%C3%A4": (301, {"Location": "/%c3%a4"}, ""), "/%c3%a4": (301, {"Location": "/%C3%A4"}, "")})
+        self.assertEqual(self.read(site), ["/", "/deep", "/sch%C3%B6n", "/~ann"])
+
+    def test_robots_txt_is_matched_against_the_user_agent(self):
+        rules = "User-agent: AcmeBot\nDisallow: /a\n\nUser-agent: holdfast\nDisallow: /b"
+        site = Site({"/robots.txt": rules, "/": page("home", "/a", "/b"), "/a": page("a"), "/b": page("b")})
+        for agent, allowed in ("AcmeBot/1", "/b"), ("Mozilla/5.0 (compatible; acmebot)", "/b"), ("Other/1", "/a"):
+            self.assertEqual(self.read(site, "--user-agent", agent), ["/", allowed], agent)
+
+    def test_an_undeclared_charset_is_detected_or_reported(self):
+        title = "これは日本語のページです"
+        site = Site({"/": page(title, "/ru").encode("shift_jis"), "/ru": page("Привет").encode("koi8-r")})
+        done = self.engine("crawl", site.url)
+        self.assertIn(title, done.stdout)
+        self.assertIn(f"1, such as {site.url}/ru (no charset is declared", done.stderr)
+
     def test_a_revisit_record_names_its_original(self):
         site = Site({"/": (200, ETAG, page("home"))})
         records = []

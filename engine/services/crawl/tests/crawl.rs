@@ -56,6 +56,11 @@ fn no_page_is_lost_silently() {
 }
 
 #[test]
+fn outages_replace_no_sitemap_or_archive() {
+    run("outages", &[], None);
+}
+
+#[test]
 fn sitemaps_pass_the_schemas() {
     if let Some(data) = public("sitemaps") {
         run("commands.Sitemaps", &[], Some(data));

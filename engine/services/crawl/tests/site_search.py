@@ -100,6 +100,52 @@ class SiteSearch(NodeCase):
             set(hit["document"]), {"url", "host", "title", "description", "language", "text", "fetched_at"}
         )
 
+    def test_a_word_is_found_by_its_beginning_and_with_one_typo(self):
+        pages = {
+            "/ware": page("Middleware", "Hooks for requests, and their batteries"),
+            "/middle": page("Ages", "The middle of it, in 1250"),
+            "/form": page("Forms", "A form has fields"),
+            "/from": page("Letters", "Greetings from afar"),
+        }
+        self.crawl(Site({**pages, "/": page("Home", "Welcome", *pages)}))
+        for query, paths in {
+            "Middlew": ["/ware", "/middle"],
+            "middle": ["/middle", "/ware"],
+            "greet": ["/from"],
+            "midleware": ["/ware"],
+            "niddleware": ["/ware"],
+            "reqeusts": ["/ware"],
+            "mdleware": [],
+            "form": ["/form"],
+            "1251": [],
+            '"midleware"': [],
+            "text:reque": [],
+        }.items():
+            self.assertEqual(self.found(query), paths, query)
+        self.assertEqual(self.found("battery reque hoks", operator="AND", syntax="simple"), ["/ware"])
+        self.assertIn("<em>requests</em>", self.query("reque")["hits"][0]["highlights"]["text"][0])
+
+    def test_an_outage_removes_and_replaces_no_document(self):
+        pages = {f"/{name}": page(name, f"zebra {name}", "/") for name in "abc"}
+        pages["/"] = page("Home", "zebra", *pages)
+        site = Site(dict(pages))
+        job = self.crawl(site)
+
+        def has_ended() -> bool:
+            return json.loads(self.engine("crawl", "show", job["id"], "--json").stdout)["status"] != "running"
+
+        for response in (403, {}, ""), (404, {}, ""), (302, {"Location": "/down"}, ""), page("Down", "Back soon"):
+            site.pages = {**dict.fromkeys(pages, response), "/down": page("Down", "Back soon")}
+            self.engine("crawl", "resume", job["id"])
+            self.until(has_ended)
+            self.assertEqual(sorted(self.found("zebra")), sorted(pages), response)
+            self.assertIn("appears to be down", self.engine("crawl", site.url, "--index", "site", code=1).stderr)
+            self.assertEqual(sorted(self.found("zebra")), sorted(pages), response)
+
+        site.pages = {**pages, "/a": (403, {}, ""), "/b": (404, {}, "")}
+        self.resume(job)
+        self.assertEqual(sorted(self.found()), ["/", "/c"])
+
     def test_of_equal_matches_the_one_with_more_inbound_links_wins(self):
         fans = {f"/fan{n}": page("Fan", n, "/b") for n in range(9)}
         site = Site({"/": page("Home", "", "/a", "/b", "/c", *fans), **fans})

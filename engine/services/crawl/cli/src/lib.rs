@@ -17,13 +17,13 @@ use holdfast_cli::{
     print_json,
 };
 use holdfast_crawl::{
-    CrawlJob,
+    CrawlJob, CrawledPage, Outcome,
     api::{Pages, PagesReply},
     pages_after,
 };
 use holdfast_host::Host;
 use holdfast_replica::Consistency;
-use holdfast_web::sitemap::read_list;
+use holdfast_web::sitemap::{Replacement, read_list};
 use staged::StagedArchive;
 use std::{
     io::{self, Read, Write},
@@ -54,7 +54,7 @@ const LOCAL_FLAGS: [&str; 10] = [
 #[derive(Debug, Args)]
 #[command(
     subcommand_negates_reqs = true,
-    after_help = "Exit codes: 0 success, 1 no page could be fetched, 2 usage error, 130 interrupted"
+    after_help = "Exit codes: 0 success, 1 no page could be fetched or the archive was not replaced, 2 usage error, 130 interrupted"
 )]
 pub struct Crawl {
     /// Pages, sitemaps or feeds to start from; the scheme defaults to https://, or to http:// for localhost and IP
@@ -67,6 +67,9 @@ pub struct Crawl {
     /// Write all requests and responses to this WARC file or s3:// object; it is compressed unless its name ends in .warc
     #[arg(long, value_name = "FILE")]
     warc: Option<PathBuf>,
+    /// Replace another crawl's archive even if this crawl is incomplete
+    #[arg(long, requires = "warc")]
+    force: bool,
     /// List the URLs even when --warc is set
     #[arg(long)]
     pages: bool,
@@ -110,7 +113,7 @@ impl Crawl {
     ) -> Result<(), Stopped> {
         let urls = self.start_urls().map_err(Stopped::Usage)?;
         let url = self.warc.as_deref().filter(|warc| s3::is_url(warc));
-        let mut warc = match url {
+        let warc = match url {
             Some(url) => Some(url.to_owned()),
             None => self.warc.as_deref().map(absolute).transpose()?,
         };
@@ -129,15 +132,14 @@ impl Crawl {
             false if connection.json => Ok(print_json(job)?),
             false => Ok(()),
         };
-        let staged = url.map(|url| StagedArchive::new(url, self.local.state.as_deref()));
-        let staged = staged.transpose()?;
-        if let Some(staged) = &staged {
-            warc = Some(staged.file.clone());
+        let archive = warc.map(|warc| StagedArchive::new(warc, self.local.state.as_deref()));
+        let mut archive = archive.transpose()?;
+        if let Some(archive) = &mut archive {
+            archive.is_forced = self.force;
         }
-
-        let crawled = self.local.crawl(host, connection, start, urls, warc, tell);
-        let crawled = crawled.await;
-        staged.map_or(Ok(()), StagedArchive::upload).and(crawled)
+        self.local
+            .crawl_into(host, connection, start, urls, archive, tell)
+            .await
     }
 }
 
@@ -145,6 +147,19 @@ async fn list(
     crawler: &dyn LocalCrawler,
     job: &CrawlJob,
     connection: &Connection,
+) -> Result<(), Stopped> {
+    for_each_batch(crawler, job, |pages| match connection.json {
+        true => pages.iter().try_for_each(print_json),
+        false => io::stdout().write_all(Pages::show(&PagesReply { pages, next: None }).as_bytes()),
+    })
+    .await
+}
+
+/// Reads all URLs that an in-process crawl has visited.
+async fn for_each_batch(
+    crawler: &dyn LocalCrawler,
+    job: &CrawlJob,
+    mut each: impl FnMut(Vec<CrawledPage>) -> io::Result<()>,
 ) -> Result<(), Stopped> {
     let mut after = 0;
     loop {
@@ -157,11 +172,16 @@ async fn list(
             return Ok(());
         };
         after = last.number;
-        match connection.json {
-            true => pages.iter().try_for_each(print_json)?,
-            false => {
-                io::stdout().write_all(Pages::show(&PagesReply { pages, next: None }).as_bytes())?
-            }
+        each(pages)?;
+    }
+}
+
+/// Records the results of a crawl, after the published and the new output.
+fn add_visits(replacement: &mut Replacement, pages: &[CrawledPage]) {
+    for page in pages {
+        match page.outcome {
+            Outcome::Forbidden | Outcome::Excluded => replacement.exclude(&page.url),
+            _ => replacement.add_response(&page.url, page.status),
         }
     }
 }

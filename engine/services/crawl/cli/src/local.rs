@@ -1,5 +1,6 @@
 //! Runs a crawl job in this process, for `engine crawl` and `engine sitemap`.
 
+use crate::staged::StagedArchive;
 use clap::{ArgMatches, Args, FromArgMatches, error::ErrorKind};
 use holdfast_cli::{
     Connection,
@@ -93,7 +94,7 @@ pub struct Local {
     no_sandbox: bool,
     #[command(flatten)]
     credentials: Credentials,
-    /// The User-Agent header
+    /// The User-Agent header; robots.txt is matched against the crawler that it names
     #[arg(long, value_name = "TEXT")]
     user_agent: Option<String>,
     /// PEM file of CA certificates to trust instead of the bundled ones
@@ -168,9 +169,23 @@ impl Local {
         warc: Option<PathBuf>,
         finish: impl AsyncFnOnce(&dyn LocalCrawler, &CrawlJob) -> Result<(), Stopped>,
     ) -> Result<(), Stopped> {
+        let archive = warc.map(|warc| StagedArchive::new(warc, self.state.as_deref()));
+        self.crawl_into(host, connection, start, urls, archive.transpose()?, finish)
+            .await
+    }
+
+    pub(crate) async fn crawl_into(
+        &self,
+        host: &Host,
+        connection: &Connection,
+        start: StartCrawler,
+        urls: Vec<String>,
+        mut archive: Option<StagedArchive>,
+        finish: impl AsyncFnOnce(&dyn LocalCrawler, &CrawlJob) -> Result<(), Stopped>,
+    ) -> Result<(), Stopped> {
         let options = Options {
             urls,
-            archive: warc.is_some(),
+            archive: archive.is_some(),
             ..self.job.0.clone()
         };
         let options = options.checked().map_err(Stopped::Usage)?;
@@ -186,7 +201,8 @@ impl Local {
         if let Some(chromium) = &chromium {
             chromium.check(host).await.map_err(Stopped::Usage)?;
         }
-        let archives = Archives::File(warc.unwrap_or_default());
+        // The archive's file depends on the job, so it is set later.
+        let archives = Archives::File(PathBuf::new());
         let crawler = start(host.clone(), data, links, archives)
             .await
             .map_err(Stopped::Node)?;
@@ -194,7 +210,9 @@ impl Local {
             // Install the signal handlers before there is a job to pause.
             let stop = stop_signal();
             let id = self.begin(crawler.as_ref(), &options).await?;
+            let file = archive.as_mut().map(|archive| archive.begin(&id));
             let worker = crawler.worker().clone().with_chromium(chromium);
+            let worker = worker.standalone(file.transpose()?);
             let watched = first(
                 self.watch(host, crawler.as_ref(), &id, stop),
                 worker.run(crawler.tables().clone()),
@@ -205,26 +223,49 @@ impl Local {
                 ));
             };
             let job = job?;
-            let reason = job.reason.clone().unwrap_or_default();
-            if job.status == Status::Failed {
-                return Err(Stopped::Failed(reason));
+            let archived = match archive {
+                Some(archive) => archive.finish(crawler.as_ref(), &job).await,
+                None => Ok(()),
+            };
+            let concluded = self.conclude(crawler.as_ref(), &job, finish).await;
+            match (archived, concluded) {
+                // The crawl's own error determines the exit code.
+                (Err(error), Err(cause)) if job.status != Status::Finished => {
+                    eprintln!("warning: {error}");
+                    Err(cause)
+                }
+                (archived, concluded) => archived.and(concluded),
             }
-            let finished = finish(crawler.as_ref(), &job).await;
-            self.print_report(&job);
-            finished.and(match job.status {
-                Status::Paused if reason != INTERRUPTED => Err(Stopped::Failed(reason)),
-                Status::Paused if self.state.is_some() => Err(Stopped::Interrupted(
-                    "the crawl is incomplete; run the same command again to resume",
-                )),
-                Status::Paused => Err(Stopped::Interrupted(
-                    "the crawl is incomplete; use --state DIR to make a crawl resumable",
-                )),
-                _ => Ok(()),
-            })
         };
         let result = result.await;
         crawler.shutdown().await;
         result
+    }
+
+    /// Passes the results of a job that has stopped to `finish`, and prints its report.
+    async fn conclude(
+        &self,
+        crawler: &dyn LocalCrawler,
+        job: &CrawlJob,
+        finish: impl AsyncFnOnce(&dyn LocalCrawler, &CrawlJob) -> Result<(), Stopped>,
+    ) -> Result<(), Stopped> {
+        let reason = job.reason.clone().unwrap_or_default();
+        if job.status == Status::Failed {
+            return Err(Stopped::Failed(reason));
+        }
+
+        let finished = finish(crawler, job).await;
+        self.print_report(job);
+        finished.and(match job.status {
+            Status::Paused if reason != INTERRUPTED => Err(Stopped::Failed(reason)),
+            Status::Paused if self.state.is_some() => Err(Stopped::Interrupted(
+                "the crawl is incomplete; run the same command again to resume",
+            )),
+            Status::Paused => Err(Stopped::Interrupted(
+                "the crawl is incomplete; use --state DIR to make a crawl resumable",
+            )),
+            _ => Ok(()),
+        })
     }
 
     pub(crate) fn print_progress(&self, progress: &mut Progress, job: &CrawlJob) {

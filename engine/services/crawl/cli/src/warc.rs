@@ -28,7 +28,7 @@ pub struct Warc {
     /// WARC files of any version, optionally compressed; `-` reads standard input
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// Print the body of the last response for this URL
+    /// Print the body of the last response for this URL; a server error counts only if there is no other
     #[arg(long, value_name = "URL")]
     get: Option<String>,
 }
@@ -72,6 +72,12 @@ pub fn body(message: &Message<'_>) -> io::Result<Vec<u8>> {
     }
 }
 
+/// Returns whether a response says nothing about its page, because the server was failing or overloaded.
+fn is_transient_error(record: &Record) -> bool {
+    let status = record.message().and_then(|message| message.status);
+    matches!(status, Some(408 | 429 | 500..))
+}
+
 impl Warc {
     pub fn run(self, connection: &Connection) -> ExitCode {
         Stopped::exit(match &self.get {
@@ -91,6 +97,8 @@ impl Warc {
                     && record
                         .target()
                         .is_some_and(|own| own == wanted || own == url)
+                    && (!is_transient_error(&record)
+                        || found.as_ref().is_none_or(is_transient_error))
                 {
                     found = Some(record);
                 }

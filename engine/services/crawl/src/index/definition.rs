@@ -89,6 +89,8 @@ impl Definition<'_> {
             internal["passages_of"] = json!({"type": "keyword", "index": false});
         }
         fields["crawl"] = json!({"properties": internal});
-        json!({"settings": settings, "mappings": {"_meta": {"holdfast": ranking}, "properties": fields}})
+        // Earlier releases reject unknown members of `holdfast`.
+        let meta = json!({"holdfast": ranking, "holdfast_fuzzy": true});
+        json!({"settings": settings, "mappings": {"_meta": meta, "properties": fields}})
     }
 }

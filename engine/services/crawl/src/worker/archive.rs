@@ -19,7 +19,7 @@ use std::{io, path::PathBuf};
 pub enum Archives {
     /// A directory with one file per job, named after the job id.
     Folder(PathBuf),
-    /// The file of the only job. It is compressed unless its name ends in `.warc`.
+    /// The file of the only job. It is compressed unless its name ends in `.warc` or `.warc.partial`.
     File(PathBuf),
 }
 
@@ -33,10 +33,9 @@ impl Archives {
     }
 
     fn encode(&self, record: &Record) -> Vec<u8> {
+        let is_plain = |name: &str| name.trim_end_matches(".partial").ends_with(".warc");
         match self {
-            Archives::File(file) if file.extension().is_some_and(|ending| ending == "warc") => {
-                record.to_bytes()
-            }
+            Archives::File(file) if is_plain(&file.to_string_lossy()) => record.to_bytes(),
             _ => record.to_gzip(),
         }
     }

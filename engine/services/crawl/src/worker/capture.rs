@@ -1,6 +1,6 @@
 //! Records how a page was last read in full, and builds conditional requests from that.
 
-use super::Running;
+use super::{Mode, Running};
 use crate::command::Validators;
 use holdfast_http::Request;
 use holdfast_web::sitemap::url_hash;
@@ -23,7 +23,8 @@ pub(super) struct Capture {
 }
 
 fn rules(job: &Running) -> u64 {
-    url_hash(&job.rules.options.selection()) ^ u64::from(job.renders)
+    let stores_links = u64::from(job.mode == Mode::Standalone) << 1;
+    url_hash(&job.rules.options.selection()) ^ u64::from(job.renders) ^ stores_links
 }
 
 impl Capture {

@@ -30,6 +30,10 @@ pub(super) struct Memory {
     pub files: Cache<Response>,
     /// The robots.txt of the other origins that those pages use, or the error from fetching it.
     pub robots: Cache<Result<Bytes, String>>,
+    /// The time at which an outage was last confirmed, by origin and symptom.
+    pub outages: Cache<Moment>,
+    /// The hashes of the URL and the bytes of the page that last had new text.
+    last_change: Mutex<Option<(u64, u64)>>,
 }
 
 /// Values that expire. If it is full, all are forgotten.
@@ -94,6 +98,13 @@ impl Memory {
                 .or_default()
                 .store(&head.url, &head.headers, now);
         }
+    }
+
+    /// Remembers a page with new text, and returns whether the previous one was another URL with the same bytes.
+    pub fn repeats_last_change(&self, url: &str, digest: u64) -> bool {
+        let hash = url_hash(url);
+        let last = lock(&self.last_change).replace((hash, digest));
+        last.is_some_and(|(last_hash, last_digest)| last_hash != hash && last_digest == digest)
     }
 
     /// Remembers a page, and returns how many of the directories above it have a page with the same bytes.

@@ -10,6 +10,7 @@
 mod archive;
 mod capture;
 mod memory;
+mod outage;
 mod pacer;
 mod read;
 mod reconcile;
@@ -50,6 +51,7 @@ use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
 use recorder::Recorded;
 use std::{
     collections::BTreeMap,
+    path::PathBuf,
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -91,6 +93,14 @@ pub struct WorkerSettings {
     pub mutant: Option<Mutant>,
 }
 
+/// The kind of program that a worker runs in.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    Server,
+    /// A command. It stores all links that it follows, so that its sitemap can omit the pages that have lost theirs.
+    Standalone,
+}
+
 /// The crawler of one node. Clones share the same state.
 #[derive(Clone)]
 pub struct Worker {
@@ -98,6 +108,7 @@ pub struct Worker {
     client: Client,
     settings: Arc<WorkerSettings>,
     chromium: Option<Arc<Chromium>>,
+    mode: Mode,
     ids: Arc<Mutex<ChaCha8Rng>>,
     /// The number of visits in progress.
     visits: watch::Sender<usize>,
@@ -160,6 +171,7 @@ impl Worker {
             host: host.clone(),
             settings: Arc::new(settings),
             chromium: None,
+            mode: Mode::Server,
             visits: watch::Sender::new(0),
         })
     }
@@ -168,6 +180,17 @@ impl Worker {
     #[must_use]
     pub fn with_chromium(self, chromium: Option<Arc<Chromium>>) -> Worker {
         Worker { chromium, ..self }
+    }
+
+    /// Prepares the worker for the only job of a command, which writes its archive, if any, to this file.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn standalone(mut self, archive: Option<PathBuf>) -> Worker {
+        if let Some(file) = archive {
+            Arc::make_mut(&mut self.settings).archives = Archives::File(file);
+        }
+        self.mode = Mode::Standalone;
+        self
     }
 
     fn close_browsers(&self) {
@@ -288,6 +311,7 @@ struct Running {
     start: String,
     renders: bool,
     reconciles: bool,
+    mode: Mode,
     roots: usize,
     rules: Rules,
     memory: Arc<Memory>,
@@ -424,7 +448,8 @@ impl Session {
                 .map(|(queue, (held, _))| (*queue, *held))
                 .collect();
             let (now, most) = (self.clock(), VISITS + self.worker.settings.in_flight);
-            let read = move |reader: Reader<'_>| Plan::read(reader, jobs, &held, now, most);
+            let mode = self.worker.mode;
+            let read = move |reader: Reader<'_>| Plan::read(reader, jobs, &held, now, most, mode);
             // Count this read as a visit, so that a caller that paused a job does not see the worker as idle.
             self.worker.visits.send_replace(visits.len() + 1);
             let plan = self.tables.read(Consistency::Stale, read).await?;
@@ -494,6 +519,7 @@ impl Plan {
         held: &BTreeMap<i64, Held>,
         now: i64,
         most: usize,
+        mode: Mode,
     ) -> Result<Plan, SqlError> {
         let mut plan = Plan {
             must_sweep: frontier::has_garbage(reader)?,
@@ -503,7 +529,7 @@ impl Plan {
         let (mut jobs, mut urls) = (Job::running(reader)?, 0);
         jobs.sort_by_cached_key(|job| (-i64::from(job.told.priority), own(job.number).count()));
         for job in jobs {
-            let running = Running::of(reader, &job, known.remove(&job.number))?;
+            let running = Running::of(reader, &job, known.remove(&job.number), mode)?;
             plan.jobs.insert(job.number, running.clone());
             plan.may_end |= job.told.options.max_time.is_some()
                 || frontier::next_after(reader, job.number, -1)?.is_none();
@@ -566,6 +592,7 @@ impl Running {
         reader: Reader<'_>,
         job: &Job,
         before: Option<Arc<Running>>,
+        mode: Mode,
     ) -> Result<Arc<Running>, SqlError> {
         let options = &job.told.options;
         let memory = before.as_ref().map(|known| known.memory.clone());
@@ -584,6 +611,7 @@ impl Running {
             start: job.told.url.clone(),
             renders: job.renders(),
             reconciles: job.reconciles(),
+            mode,
             roots: job.roots,
             rules,
             memory: memory.unwrap_or_default(),

@@ -3,7 +3,7 @@
 mod indexing;
 
 use super::{
-    Running,
+    Mode, Running,
     capture::Capture,
     memory::{Memory, sets_cookie},
     recorder::{Indexed, Outdated, Recorded},
@@ -15,11 +15,13 @@ use crate::{
     date, decode,
     frontier::Entry,
     rules::Rules,
+    sitemap::orphans,
 };
 use holdfast_http::Head;
 use holdfast_web::{
-    Limits, LinkKind, Page, Problem, css, gzip, header,
+    Limits, LinkKind, Page, Problem, charset, css, gzip, header,
     page::{self, Options},
+    robots::ProductToken,
     sitemap::{self, BYTE_LIMIT, Facts, URL_LIMIT, url_hash, w3c_date},
     soft404::MIN_WORDS,
     urls, warc,
@@ -153,7 +155,7 @@ pub(super) struct Reading<'a> {
     job: &'a Running,
     rules: &'a Rules,
     memory: &'a Memory,
-    product: &'a str,
+    product: &'a ProductToken,
     queue: i64,
     entry: &'a Entry,
     wall: i64,
@@ -175,7 +177,7 @@ pub(super) struct Reading<'a> {
 impl<'a> Reading<'a> {
     pub fn new(
         job: &'a Running,
-        product: &'a str,
+        product: &'a ProductToken,
         queue: i64,
         entry: &'a Entry,
         wall: i64,
@@ -361,10 +363,11 @@ impl<'a> Reading<'a> {
             self.note(Note::Truncated, &self.entry.url);
         }
         let before = std::mem::take(&mut self.trail);
+        let is_standalone = self.job.mode == Mode::Standalone;
         match format {
             Some(Format::Html) => self.html(fetched, content_type.as_deref(), before, &mut read),
             Some(Format::Css) => {
-                let text = holdfast_web::charset::decode_css(body, content_type.as_deref()).text;
+                let text = charset::decode_css(body, content_type.as_deref()).text;
                 for link in css::parse(&text, &head.url, &Limits::default()).links {
                     self.link(&link, Kind::Asset);
                 }
@@ -376,9 +379,10 @@ impl<'a> Reading<'a> {
                     self.follow(&url, Kind::Asset);
                 }
             }
-            Some(Format::List)
-                if !self.list(head, body, content_type.as_deref()) && self.kind().is_list() =>
-            {
+            Some(Format::List) if self.list(head, body, content_type.as_deref()) => {
+                read.facts = is_standalone.then(|| orphans::list_facts(&self.entry.url));
+            }
+            Some(Format::List) if self.kind().is_list() => {
                 return Visit::Failed("not a valid sitemap".to_owned());
             }
             None if self.kind() != Kind::Asset => {
@@ -386,6 +390,10 @@ impl<'a> Reading<'a> {
                     Facts::of_document(&read.media, self.robots(head, Default::default()).noindex);
             }
             Some(Format::List) | None => {}
+        }
+        if let Some(facts) = read.facts.as_mut().filter(|_| is_standalone) {
+            let pages = self.links.iter().filter(|link| link.kind == Kind::Page);
+            orphans::add_links(facts, pages.map(|link| url_hash(&link.url)));
         }
         // A list of URLs is not content.
         if is_indexed_text(head, self.kind(), &self.rules.options) && self.links.is_empty() {
@@ -405,7 +413,9 @@ impl<'a> Reading<'a> {
 
     fn robots(&self, head: &Head, mut robots: header::RobotsMeta) -> header::RobotsMeta {
         for value in head.headers.get_all("x-robots-tag") {
-            robots.add_header(&String::from_utf8_lossy(value.as_bytes()), self.product);
+            for name in self.product.names() {
+                robots.add_header(&String::from_utf8_lossy(value.as_bytes()), name);
+            }
         }
         robots
     }
@@ -432,6 +442,22 @@ impl<'a> Reading<'a> {
             {
                 self.note(note, &format!("{} ({problem})", self.entry.url));
             }
+        }
+    }
+
+    /// Reports a page whose text may be garbled, because only a default determined its encoding.
+    fn check_charset(&mut self, body: &[u8], content_type: Option<&str>) {
+        if str::from_utf8(body).is_ok() {
+            return;
+        }
+        let charset = charset::decode_html(body, content_type).charset;
+        if charset.source == charset::Source::Guess && charset.encoding.is_single_byte() {
+            let name = charset.encoding.name();
+            let example = format!(
+                "{} (no charset is declared; read as {name})",
+                self.entry.url
+            );
+            self.note(Note::Charset, &example);
         }
     }
 
@@ -512,6 +538,7 @@ impl<'a> Reading<'a> {
         page.links
             .extend(refresh.and_then(|value| header::refresh_link(&value, url, 0, &wanted.limits)));
         self.problems(&page.problems);
+        self.check_charset(body, content_type);
         let omission = match rendered {
             Some(rendered) => rendered.omission.as_deref(),
             None => (page.is_shell && !self.job.renders).then_some("use --render"),

@@ -259,8 +259,9 @@ impl Pass<'_> {
                 match &facts {
                     Some(facts) => site.survey.see(&url, facts),
                     None => {
-                        site.has_gap |= page.outcome == Outcome::Failed
-                            && !matches!(page.status, Some(404 | 410))
+                        // A missing page keeps its document only during an outage.
+                        let is_gone = matches!(page.status, Some(404 | 410)) && stored.is_none();
+                        site.has_gap |= page.outcome == Outcome::Failed && !is_gone;
                     }
                 }
                 let (digest, rank, passages_of) = match stored {

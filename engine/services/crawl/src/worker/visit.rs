@@ -3,6 +3,7 @@
 use super::{
     Batch, Running, Session, archive,
     capture::Capture,
+    outage::{OutageCheck, Symptom},
     pacer::{PER_HOST, Turn},
     read,
     recorder::{Outdated, Recorded},
@@ -26,7 +27,11 @@ use holdfast_http::{BodyPolicy, FetchError, Head, Origin, Request, Response, ret
 use holdfast_planted::planted;
 use holdfast_replica::Consistency;
 use holdfast_tables::{Reader, SqlError};
-use holdfast_web::{Robots, sitemap::BYTE_LIMIT, urls::path_and_query};
+use holdfast_web::{
+    Robots,
+    sitemap::BYTE_LIMIT,
+    urls::{self, path_and_query},
+};
 use std::{
     future::poll_fn,
     pin::pin,
@@ -48,7 +53,7 @@ const BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_se
 /// renewal, and the cancelled request would be sent again.
 const LEASE_MARGIN: Duration = Duration::from_secs(1);
 /// The number of bytes to drain from an unneeded body, so that its connection can be reused.
-const UNWANTED: u64 = 64 << 10;
+pub(super) const UNWANTED: u64 = 64 << 10;
 
 /// A visit in progress.
 pub(super) struct Visiting<'a> {
@@ -285,7 +290,7 @@ impl Visiting<'_> {
             }
             (Ok(url), _) => Ok(url),
         };
-        let (request, capture) = match url {
+        let (mut request, capture) = match url {
             Ok(url) => {
                 Capture::request(url, before.as_ref().map(|page| &page.validators), self.job)
             }
@@ -305,7 +310,7 @@ impl Visiting<'_> {
             }
             _ => BodyPolicy::Prefix { max: UNWANTED },
         };
-        let Some(mut exchange) = self.exchange(&request, pause, &choose).await else {
+        let Some(mut exchange) = self.request_page(&mut request, pause, &choose).await else {
             return;
         };
         let mut slowed = None;
@@ -328,32 +333,17 @@ impl Visiting<'_> {
             // An error such as an expired certificate is unrelated to the page, which therefore stays in the sitemap.
             Err(error) => vec![unasked(Visit::Unasked(error.to_string()))],
             Ok(response) => {
-                let mut fetched = Fetched {
+                let fetched = Fetched {
                     request,
                     response,
                     capture,
                     rendering: None,
                     previous: before.map(|page| page.content),
                 };
-                let rendered = match robots {
-                    Ok(robots) if self.job.renders && kind <= Kind::Page => {
-                        // The page's own requests need a place.
-                        drop(exchange.place);
-                        Box::pin(render::render(self, &entry.url, &fetched.response, robots)).await
-                    }
-                    _ => Ok(None),
-                };
-                match rendered {
-                    Ok(rendering) => {
-                        fetched.rendering = rendering;
-                        self.read(entry, fetched).await
-                    }
-                    Err(NotRendered::Transient(why)) => vec![unasked(Visit::Missed(why))],
-                    Err(NotRendered::NoBrowser(why)) => {
-                        return drop(self.session.pause(self.job, why).await);
-                    }
-                    Err(NotRendered::Stopped) => return,
-                }
+                let Ok(robots) = robots else { return };
+                let results = self.results(&entry, fetched, exchange.place, robots, pause);
+                let Some(results) = results.await else { return };
+                results
             }
         };
         let outdated = Vec::from_iter(
@@ -368,6 +358,74 @@ impl Visiting<'_> {
         for recorded in all {
             self.record(recorded).await;
         }
+    }
+
+    /// Sends the request for a page. If the server redirects to another spelling of the URL's percent escapes, which the
+    /// frontier regards as the same URL, the request is changed to that spelling and sent again.
+    async fn request_page(
+        &self,
+        request: &mut Request,
+        pause: Duration,
+        choose: &(dyn Fn(&Head) -> BodyPolicy + Sync),
+    ) -> Option<Exchange<'_>> {
+        let exchange = self.exchange(request, pause, choose).await?;
+        let head = exchange.answer.as_ref().ok().map(|response| &response.head);
+        let Some(spelling) = head.and_then(other_spelling) else {
+            return Some(exchange);
+        };
+
+        drop(exchange);
+        request.url = spelling;
+        self.exchange(request, pause, choose).await
+    }
+
+    /// Renders and parses a response, and returns its results. `None` means that the visit must end.
+    async fn results(
+        &self,
+        entry: &Entry,
+        mut fetched: Fetched,
+        permit: SemaphorePermit<'_>,
+        robots: &Robots,
+        pause: Duration,
+    ) -> Option<Vec<Recorded>> {
+        let renders = self.job.renders && Kind::of(entry.kind.into()) <= Kind::Page;
+        // The page's own requests need a permit.
+        let permit = (!renders).then_some(permit);
+        if renders {
+            let rendered = render::render(self, &entry.url, &fetched.response, robots);
+            match Box::pin(rendered).await {
+                Ok(rendering) => fetched.rendering = rendering,
+                Err(NotRendered::Transient(why)) => {
+                    let wall = millis(self.session.worker.host.unix_time());
+                    let missed =
+                        read::unasked(self.job, self.queue, entry, wall, Visit::Missed(why));
+                    return Some(vec![missed]);
+                }
+                Err(NotRendered::NoBrowser(why)) => {
+                    // If the proposal fails, so does the session.
+                    let _ = self.session.pause(self.job, why).await;
+                    return None;
+                }
+                Err(NotRendered::Stopped) => return None,
+            }
+        }
+
+        let check = OutageCheck {
+            visit: self,
+            entry,
+            previous: fetched.previous,
+            symptom: Symptom::of(&fetched.response),
+            robots,
+            pause,
+        };
+        // The pages of a rendered site may all have the same bytes.
+        let is_rendered = fetched.rendering.is_some();
+        let results = self.read(entry.clone(), fetched).await;
+        drop(permit);
+        if is_rendered {
+            return Some(results);
+        }
+        Box::pin(check.filter(results)).await
     }
 
     /// Schedules known URLs again if their results are outdated, by recording a miss for each.
@@ -413,7 +471,7 @@ impl Visiting<'_> {
         let host = worker.host.clone();
         let wall = millis(host.unix_time());
         let read = move |_: &mut dyn holdfast_host::Disk| {
-            let product = worker.settings.product.as_str();
+            let product = &worker.settings.product;
             let mut all = read::Reading::new(&job, product, queue, &entry, wall).response(&fetched);
             if let Some(own) = all.last_mut().filter(|_| job.rules.options.archive) {
                 own.warc = archive::records(
@@ -429,6 +487,17 @@ impl Visiting<'_> {
         let _reader = self.session.readers.acquire().await;
         host.blocking(read).await
     }
+}
+
+/// Returns the target of a redirect that differs from the requested URL only in percent escapes.
+fn other_spelling(head: &Head) -> Option<Url> {
+    if !head.status.is_redirection() {
+        return None;
+    }
+    let target = urls::split(head.url.join(&read::location(head)).ok()?).url;
+    let is_equivalent = urls::key(&target) == urls::key(&head.url);
+    let is_respelled = path_and_query(&target) != path_and_query(&head.url);
+    (is_equivalent && is_respelled).then_some(target)
 }
 
 /// Returns a URL's queue and entry if it has been visited, is not being retried, and meets the condition.

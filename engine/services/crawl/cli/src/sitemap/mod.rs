@@ -3,7 +3,7 @@
 mod out;
 mod pages;
 
-use crate::{Local, LocalCrawler, StartCrawler, Stopped};
+use crate::{Local, LocalCrawler, StartCrawler, Stopped, add_visits, for_each_batch};
 use clap::Args;
 use holdfast_api::{
     Typed,
@@ -23,11 +23,9 @@ use holdfast_crawl::{
     api::{
         FileRequest, JobRequest, Pages, PagesRequest, Show, SitemapFile, SitemapRequest, Sitemaps,
     },
-    pages_after,
-    sitemap::of_job,
+    sitemap::of_standalone_job,
 };
 use holdfast_host::{Host, race::both};
-use holdfast_replica::Consistency;
 use holdfast_web::{
     address::whole,
     sitemap::{self, BYTE_LIMIT, File, Gzip, Listing, Omission, Summary, Writer},
@@ -41,9 +39,6 @@ use std::{
     sync::mpsc,
 };
 use url::Url;
-
-/// The number of visited pages to read per batch.
-const PAGES: usize = 1000;
 
 /// Generate a sitemap from a site, a directory, a list of URLs, a web archive or a crawl job.
 ///
@@ -242,12 +237,19 @@ impl Sitemap {
                         job.waiting
                     );
                 }
-                let made = of_job(host, crawler.tables(), &job.id, site, self.gzip()).await;
+                let made =
+                    of_standalone_job(host, crawler.tables(), &job.id, site, self.gzip()).await;
                 let made = made.map_err(|problem| Stopped::Failed(problem.detail))?;
                 made.files
                     .iter()
                     .try_for_each(|(name, bytes)| out.stage(name, bytes))?;
-                add_local_visits(crawler, job, &mut out).await?;
+                if out.replacement.has_missing() {
+                    for_each_batch(crawler, job, |pages| {
+                        add_visits(&mut out.replacement, &pages);
+                        Ok(())
+                    })
+                    .await?;
+                }
                 self.conclude(connection, &out, &Written::new(&made.base, &made.summary))?;
             }
             Ok(())
@@ -303,7 +305,7 @@ impl Sitemap {
         };
         while out.replacement.has_missing() {
             let response = client.ask::<Pages>(&visits).await?;
-            out.add_visits(&response.pages);
+            add_visits(&mut out.replacement, &response.pages);
             visits.cursor = response.next;
             if visits.cursor.is_none() {
                 break;
@@ -393,26 +395,6 @@ impl Sitemap {
             _ => Err(Stopped::Failed(format!("invalid files: {faulty}"))),
         }
     }
-}
-
-/// Reads the results of an in-process crawl until all published URLs are accounted for.
-async fn add_local_visits(
-    crawler: &dyn LocalCrawler,
-    job: &CrawlJob,
-    out: &mut Out,
-) -> Result<(), Stopped> {
-    let mut after = 0;
-    while out.replacement.has_missing() {
-        let id = job.id.clone();
-        let read = crawler.tables().read(Consistency::Stale, move |reader| {
-            pages_after(reader, &id, after, PAGES)
-        });
-        let pages = read.await?;
-        let Some(last) = pages.last() else { break };
-        after = last.number;
-        out.add_visits(&pages);
-    }
-    Ok(())
 }
 
 /// Validates a file, prints the result, and increments `faulty` if it is invalid. For an index, returns the names of

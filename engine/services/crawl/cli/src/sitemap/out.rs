@@ -2,7 +2,6 @@
 
 use super::in_file;
 use holdfast_cli::os::files::{create_folder, read_input, remove_file, replace_file};
-use holdfast_crawl::{CrawledPage, Outcome};
 use holdfast_web::sitemap::{BYTE_LIMIT, File, Replacement};
 use std::{
     io,
@@ -60,16 +59,6 @@ impl Out {
 
     fn staged(&self, name: &str) -> PathBuf {
         self.folder.join(format!("{name}.new"))
-    }
-
-    /// Records the results of a crawl, after all files are staged.
-    pub fn add_visits(&mut self, pages: &[CrawledPage]) {
-        for page in pages {
-            match page.outcome {
-                Outcome::Forbidden | Outcome::Excluded => self.replacement.exclude(&page.url),
-                _ => self.replacement.add_response(&page.url, page.status),
-            }
-        }
     }
 
     /// Replaces the files that have changed, and removes the parts that the index no longer lists.
