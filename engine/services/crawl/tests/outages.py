@@ -43,6 +43,13 @@ class Outages(Case):
         self.engine(*crawl)
         self.assertEqual(self.archived(site, "site.warc"), PAGES["/a"])
 
+    def test_a_maintenance_page_with_links_removes_no_entry_however_long_it_lasts(self) -> None:
+        site = Site(dict(PAGES))
+        self.listed(site, "--delay", "1ms")
+        site.pages = dict.fromkeys(PAGES, page("maintenance", "/status"))
+        for _ in range(3):
+            self.assertEqual(self.listed(site, "--delay", "1ms"), list(PAGES))
+
     def test_only_a_complete_crawl_replaces_an_archive(self) -> None:
         site = Site(dict(PAGES))
         archive = self.folder / "site.warc"

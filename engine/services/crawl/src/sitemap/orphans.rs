@@ -1,6 +1,6 @@
 //! Finds the pages that an earlier run visited, but that nothing links to any more.
 
-use crate::{Outcome, command::Kind, decode, page::Page};
+use crate::{Outcome, command::Kind, decode, page::Page, rules::origin};
 use holdfast_tables::{Reader, SqlError, params};
 use holdfast_web::sitemap::{Facts, url_hash};
 use std::collections::{BTreeMap, BTreeSet};
@@ -54,18 +54,20 @@ impl Node {
         reader.all(sql, params![job, after, limit], |row| {
             let url: String = row.get(1)?;
             let page: Page = decode(row.get_ref(2)?.as_blob()?)?;
-            let facts = row.get_ref(3)?.as_blob_or_null()?.map(decode).transpose()?;
+            let facts: Option<Facts> = row.get_ref(3)?.as_blob_or_null()?.map(decode).transpose()?;
             let kind: u8 = reader.one(
                 "SELECT kind FROM crawl_urls \
                  WHERE queue = (SELECT id FROM crawl_queues WHERE crawl = ?1 AND key = ?2) AND url = ?3",
-                params![job, crate::rules::origin(&url), url],
+                params![job, origin(&url), url],
                 |row| row.get(0),
             )?;
+            // Such a page has only failed because the site is down, and a maintenance page may have replaced another.
+            let shows_outage = page.outcome == Outcome::Failed && page.status == Some(200) && facts.is_some();
             Ok(Node {
                 id: row.get(0)?,
                 hash: url_hash(&url),
-                is_seed: Kind::of(kind.into()) != Kind::Page,
-                links: known_links(&page, facts),
+                is_seed: shows_outage || Kind::of(kind.into()) != Kind::Page,
+                links: known_links(&page, facts).filter(|_| !shows_outage),
             })
         })
     }

@@ -32,8 +32,8 @@ pub(super) struct Memory {
     pub robots: Cache<Result<Bytes, String>>,
     /// The time at which an outage was last confirmed, by origin and symptom.
     pub outages: Cache<Moment>,
-    /// The hashes of the URL and the bytes of the page that last had new text.
-    last_change: Mutex<Option<(u64, u64)>>,
+    /// For each digest of a page's bytes, a hash of the first URL that had them.
+    originals: Mutex<BTreeMap<u64, u64>>,
 }
 
 /// Values that expire. If it is full, all are forgotten.
@@ -100,11 +100,14 @@ impl Memory {
         }
     }
 
-    /// Remembers a page with new text, and returns whether the previous one was another URL with the same bytes.
-    pub fn repeats_last_change(&self, url: &str, digest: u64) -> bool {
+    /// Remembers the digest of a page's bytes, and returns whether another URL had them first.
+    pub fn is_copy(&self, url: &str, digest: u64) -> bool {
         let hash = url_hash(url);
-        let last = lock(&self.last_change).replace((hash, digest));
-        last.is_some_and(|(last_hash, last_digest)| last_hash != hash && last_digest == digest)
+        let mut originals = lock(&self.originals);
+        if originals.len() >= MAX_PAGES {
+            originals.clear();
+        }
+        *originals.entry(digest).or_insert(hash) != hash
     }
 
     /// Remembers a page, and returns how many of the directories above it have a page with the same bytes.

@@ -110,15 +110,22 @@ impl OutageCheck<'_> {
     }
 
     async fn is_outage(&self, visited: &Visited) -> Option<bool> {
-        let changed = match &visited.visit {
-            Visit::Read(read) if self.previous != Some(read.content) => Some(read),
+        // New content must look like a placeholder to be worth a probe.
+        let must_be_bare = match &visited.visit {
+            Visit::Read(read) => {
+                let is_copy = self.is_copy(read);
+                if self.previous == Some(read.content) {
+                    return Some(false);
+                }
+                (!is_copy).then_some(read)
+            }
             // Only 410 states that a removal is deliberate.
             Visit::Failed(_) if visited.status != Some(410) => None,
             Visit::Redirected(_) => None,
             _ => return Some(false),
         };
         let before = self.stored_facts().await?;
-        if changed.is_some_and(|read| !self.may_be_placeholder(read, before.as_ref())) {
+        if must_be_bare.is_some_and(|read| !self.has_become_bare(read, before.as_ref())) {
             return Some(false);
         }
         if before.is_none() && !self.is_indexed().await {
@@ -148,21 +155,23 @@ impl OutageCheck<'_> {
         Kind::of(self.entry.kind.into()) == Kind::Root
     }
 
-    /// Returns whether new content is worth a probe: it repeats another page, or has become `noindex` or lost all links.
-    fn may_be_placeholder(&self, read: &Read, before: Option<&Facts>) -> bool {
+    fn is_copy(&self, read: &Read) -> bool {
+        let facts = read.facts.as_ref().filter(|facts| facts.digest != 0);
+        facts.is_some_and(|facts| self.visit.job.memory.is_copy(&self.entry.url, facts.digest))
+    }
+
+    /// Returns whether a page has become `noindex`, has lost all its links, or is no longer HTML.
+    fn has_become_bare(&self, read: &Read, before: Option<&Facts>) -> bool {
         let Some(facts) = read.facts.as_ref().filter(|facts| facts.digest != 0) else {
             return before.is_some_and(|before| before.digest != 0);
         };
-        let memory = &self.visit.job.memory;
-        let is_repeated = memory.repeats_last_change(&self.entry.url, facts.digest);
-        let is_bare = match before {
+        match before {
             Some(before) => {
                 (facts.noindex && !before.noindex)
                     || (facts.links.is_empty() && !before.links.is_empty())
             }
             None => self.is_root() && (facts.noindex || facts.links.is_empty()),
-        };
-        is_repeated || is_bare
+        }
     }
 
     /// Reads the page's sitemap facts, unless they are those of a redirect.
