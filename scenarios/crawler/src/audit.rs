@@ -1,4 +1,5 @@
-//! The checks after the faults: all jobs complete, revisits are on time, and a last job repeats no request.
+//! The checks after the faults: all jobs complete, revisits are on time, and a last job repeats no request and
+//! keeps its sitemap through an outage.
 
 use super::{
     ENTITY, generate,
@@ -53,12 +54,16 @@ pub(super) async fn run(owner: &mut Owner) -> Checked {
     {
         watched.push((index, advance(job, 0).await?, world.now()));
     }
-    crawl_without_faults(owner, &mut draws).await?;
+    let calm = crawl_without_faults(owner, &mut draws).await?;
     for job in owner.jobs.iter_mut().filter(|job| !job.revisits) {
         complete(&world, job, &mut draws, 0.0).await?;
     }
     for (index, snapshot, since) in watched {
         watch_revisits(owner, index, &snapshot, since).await?;
+    }
+    if let Some((mut job, snapshot)) = calm {
+        let status = *draws.pick(&[401, 403, 404]);
+        job.check_outage(&snapshot, status, COMPLETION).await?;
     }
     Ok(())
 }
@@ -111,7 +116,11 @@ async fn complete(
 }
 
 /// Runs a job that is often paused while responses are in flight. It must request each URL exactly as often as needed.
-async fn crawl_without_faults(owner: &Owner, draws: &mut Draws) -> Checked {
+/// Returns the job if it is complete.
+async fn crawl_without_faults(
+    owner: &Owner,
+    draws: &mut Draws,
+) -> Checked<Option<(Job, Snapshot)>> {
     let world = &owner.client.world;
     let mut options = Options::draw(draws);
     options.revisits = false;
@@ -124,15 +133,16 @@ async fn crawl_without_faults(owner: &Owner, draws: &mut Draws) -> Checked {
     // A write error from the time of the faults may still have been pending.
     let is_disturbed = job.is_frozen || job.was_stuck;
     if is_disturbed || !snapshot.is_complete() {
-        return Ok(());
+        return Ok(None);
     }
-    owner.web.with(&job.name, |crawl| {
+    owner.web.with(&job.name, |crawl| -> Checked {
         check_request_counts(crawl)?;
         if crawl.site.options.archive {
             check_archive(world, crawl, &job.id, &snapshot)?;
         }
         Ok(())
-    })
+    })?;
+    Ok(Some((job, snapshot)))
 }
 
 fn check_request_counts(crawl: &Crawl) -> Checked {

@@ -26,6 +26,8 @@ use std::{
 pub(super) const JOBS: &str = "/v1/crawl/jobs";
 /// The time that a job may run beyond its time budget.
 const OVERTIME: Duration = Duration::from_secs(4);
+/// The number of pages from which an outage of a host differs from the removal of some of its pages.
+const OUTAGE_PAGES: usize = 3;
 
 pub(super) struct Job {
     client: Arc<RestClient>,
@@ -412,6 +414,39 @@ impl Job {
             }
         };
         response.expect(Err(ProblemKind::NotFound)).map(drop)
+    }
+
+    /// Recrawls the site of a complete job while all its URLs return `status`, and checks that the sitemap of its first
+    /// host keeps every page. The model does not predict the job's records afterwards.
+    pub async fn check_outage(
+        &mut self,
+        before: &Snapshot,
+        status: u16,
+        timeout: Duration,
+    ) -> Checked {
+        let (host, expected) = self.web.with(&self.name, |crawl| {
+            let host = split(&crawl.site.start_urls[0]).0.to_owned();
+            let expected = records::sitemap_urls(crawl, before, &host);
+            (host, expected)
+        });
+        if expected.len() < OUTAGE_PAGES {
+            return Ok(());
+        }
+
+        self.web
+            .with(&self.name, |crawl| crawl.outage = Some(status));
+        self.resume(before, 0, None).await?;
+        let world = &self.client.world;
+        let deadline = world.now() + timeout;
+        while self.show().await?["status"] == "running" {
+            require(world.now() < deadline, "liveness", || {
+                format!("expected a recrawl during an outage to end within {timeout:?}")
+            })?;
+            world.sleep(Duration::from_secs(2)).await;
+        }
+
+        let path = format!("{JOBS}/{}/sitemap/sitemap.xml?site=http://{host}/", self.id);
+        expect_sitemap(self.client.get(path).await?, &expected)
     }
 
     /// Checks the sitemap of a complete job, for its first host or another one.

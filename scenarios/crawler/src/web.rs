@@ -34,6 +34,8 @@ pub(super) struct Crawl {
     pub finished: BTreeSet<String>,
     /// The time at which the job's pause or deletion was acknowledged.
     pub stopped_at: Option<Duration>,
+    /// The status of every response except robots.txt, while the site is down.
+    pub outage: Option<u16>,
 }
 
 #[derive(Default)]
@@ -109,6 +111,7 @@ impl Web {
             requests: BTreeMap::new(),
             finished: BTreeSet::new(),
             stopped_at: None,
+            outage: None,
             site,
         };
         state.crawls.insert(crawl.site.name.clone(), crawl);
@@ -160,7 +163,10 @@ impl Web {
             robots_reply(&crawl.site.hosts[host], path, earlier)
         } else {
             crawl.check_wanted(url)?;
-            crawl.reply(url, headers, earlier)
+            match crawl.outage {
+                Some(status) => Reply::empty(status),
+                None => crawl.reply(url, headers, earlier),
+            }
         };
         crawl
             .requests
