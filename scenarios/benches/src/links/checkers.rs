@@ -51,6 +51,7 @@ pub struct Done {
 struct Finding {
     target: String,
     verdict: String,
+    reason: Option<String>,
 }
 
 /// The part of the output of `engine links check --json` that is read here.
@@ -171,7 +172,11 @@ impl Checker {
 fn ours(text: &str) -> Result<Vec<String>> {
     let document: Findings = serde_json::from_str(text)?;
     let broken = document.results.into_iter();
-    let broken = broken.filter(|link| BROKEN.contains(&link.verdict.as_str()));
+    // A suspected soft 404 is reported as a warning. It counts as a finding, whether it is right or wrong.
+    let broken = broken.filter(|link| {
+        BROKEN.contains(&link.verdict.as_str())
+            || link.reason.as_deref() == Some("suspected_soft_404")
+    });
     Ok(broken.map(|link| link.target).collect())
 }
 

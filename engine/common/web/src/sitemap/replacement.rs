@@ -73,6 +73,7 @@ impl Replacement {
     }
 
     /// Adds one published URL, such as a page of an archive.
+    #[doc(hidden)]
     pub fn add_published_url(&mut self, url: String) {
         self.missing.insert(url);
         self.published = self.missing.len() as u64;

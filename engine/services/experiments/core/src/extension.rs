@@ -265,6 +265,7 @@ impl Design {
     }
 
     /// Returns whether a metric's `cap` is a percentile.
+    #[doc(hidden)]
     pub fn has_percentile_caps(&self) -> bool {
         !self.extension.caps.is_empty()
     }
