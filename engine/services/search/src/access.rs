@@ -82,8 +82,12 @@ impl Reach<'_> {
                 self.admit_alias_actions(actions)?;
                 self.admit_definition(name, definition).await
             }
-            ExtendedCommand::Close(names) | ExtendedCommand::Open(names) => {
-                self.check_names(WRITES, names)
+            ExtendedCommand::Close(names)
+            | ExtendedCommand::Open(names)
+            | ExtendedCommand::DeleteDataStreams(names) => self.check_names(WRITES, names),
+            ExtendedCommand::CreateDataStream(name)
+            | ExtendedCommand::RollOverDataStream(name, _) => {
+                self.admit_definition(name, "{}").await
             }
             // Templates apply to all indexes.
             _ => self.check_names(WRITES, "*"),

@@ -17,13 +17,17 @@ pub(crate) fn of_command(command: &Command) -> Option<AdminChange> {
 
 pub(crate) fn of_extended(command: &ExtendedCommand) -> Option<AdminChange> {
     use ExtendedCommand::{
-        Alias, Close, Create, CreateTemplate, Define, DeleteTemplates, Open, PutTemplate, Rollover,
+        Alias, Close, Create, CreateDataStream, CreateTemplate, Define, DeleteDataStreams,
+        DeleteTemplates, Open, PutTemplate, RollOverDataStream, Rollover,
     };
     Some(match command {
         Create(index, _) => ("searchCreate", format!("index {index}")),
         Define(index, _) => ("searchDefine", format!("index {index}")),
         Alias(_) => ("searchAlias", "aliases".to_owned()),
         Rollover(index, ..) => ("searchRollover", format!("index {index}")),
+        CreateDataStream(name) => ("searchCreate", format!("data stream {name}")),
+        RollOverDataStream(name, _) => ("searchRollover", format!("data stream {name}")),
+        DeleteDataStreams(names) => ("searchDrop", format!("data stream {names}")),
         Close(index) => ("searchClose", format!("index {index}")),
         Open(index) => ("searchOpen", format!("index {index}")),
         PutTemplate(_, name, _) | CreateTemplate(_, name, _) => {

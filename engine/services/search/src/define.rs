@@ -35,9 +35,10 @@ impl Reach<'_> {
     /// Creates an index. `definition` has `settings`, `mappings` and `aliases`.
     pub async fn create(self, name: &str, definition: Value) -> Result<(), SearchError> {
         let level = self.validate_creation(name, &definition).await?;
-        self.require_current_analysis().await?;
-        self.require(level).await?;
         let (name, text) = (name.to_owned(), definition.to_string());
+        self.require_current_analysis(vec![(name.clone(), definition)])
+            .await?;
+        self.require(level).await?;
         match level {
             Level::Original => self.propose(Command::Create(name, text)).await.map(drop),
             _ => self
@@ -79,8 +80,10 @@ impl Reach<'_> {
             let (settings, mappings) = (&change["settings"], &change["mappings"]);
             let mut level = Level::Original;
             for index in indexes {
-                if index.definition.needs_upgrade(settings, mappings) {
-                    level = Level::Upgraded;
+                if index.definition.needs_version_29(settings, mappings) {
+                    level = Level::Version29;
+                } else if index.definition.needs_upgrade(settings, mappings) {
+                    level = level.max(Level::Upgraded);
                 } else if index.definition.validate_change(settings, mappings)? {
                     level = level.max(Level::Extended);
                 }

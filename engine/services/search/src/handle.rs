@@ -20,6 +20,7 @@ use holdfast_fulltext::{
 };
 use holdfast_host::Disk;
 use holdfast_planted::planted;
+use serde_json::Value;
 use std::{
     collections::BTreeSet,
     sync::{
@@ -365,7 +366,7 @@ impl<'a> Reach<'a> {
             }
 
             let proposed = match level {
-                Level::Upgraded => {
+                Level::Upgraded | Level::Version29 => {
                     self.propose_extended(ExtendedCommand::ConditionalWrite(batch))
                         .await
                 }
@@ -411,6 +412,14 @@ impl<'a> Reach<'a> {
             self.look(move |store, _| names.iter().try_for_each(|name| store.check_intact(name)))
                 .await?;
         }
+        // This also upgrades the store, so that an index that a write creates gets the current analysis.
+        if self.level().await? < Level::Version29 {
+            let missing = self.missing_indexes(writes).await?;
+            if !missing.is_empty() {
+                let indexes = missing.into_iter().map(|name| (name, Value::Null));
+                self.require_current_analysis(indexes.collect()).await?;
+            }
+        }
         if writes
             .iter()
             .any(|one| one.external_version.is_some() || one.requires_alias)
@@ -419,10 +428,6 @@ impl<'a> Reach<'a> {
                 .require(Level::Upgraded)
                 .await
                 .map(|()| Level::Upgraded);
-        }
-        // This also upgrades the store, so that an index that a write creates gets the current analysis.
-        if self.level().await? < Level::Upgraded && self.creates_index(writes).await? {
-            self.require_current_analysis().await?;
         }
 
         let has_options = writes
@@ -438,25 +443,30 @@ impl<'a> Reach<'a> {
         Ok(self.level().await?.min(Level::Extended))
     }
 
-    /// Returns whether any write names an index that does not exist.
-    async fn creates_index(self, writes: &[ConditionalWrite]) -> Result<bool, SearchError> {
+    /// Returns the indexes that writes would create.
+    async fn missing_indexes(
+        self,
+        writes: &[ConditionalWrite],
+    ) -> Result<BTreeSet<String>, SearchError> {
         let names: BTreeSet<String> = writes
             .iter()
             .filter(|one| one.write.action != Action::Delete)
             .map(|one| one.write.index.clone())
             .collect();
         if names.is_empty() {
-            return Ok(false);
+            return Ok(names);
         }
 
-        let is_missing = self.look(move |store, _| {
+        let mut missing = names.clone();
+        let missing = self.look(move |store, _| {
             let is_missing = |name: &String| {
                 let found = store.describe(name, Absent::Skipped);
                 found.is_ok_and(|indexes| indexes.is_empty())
             };
-            Ok(names.iter().any(is_missing))
+            missing.retain(is_missing);
+            Ok(missing)
         });
-        Ok(is_missing.await?.unwrap_or(true))
+        Ok(missing.await?.unwrap_or(names))
     }
 }
 

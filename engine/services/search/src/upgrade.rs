@@ -1,9 +1,10 @@
-//! Finds out which commands all members support, and upgrades the store once they all have data version 22.
+//! Finds out which commands all members support, and upgrades the store once they all have data version 22 or 29.
 
 use crate::handle::{Reach, SearchError};
 use holdfast_api::{Problem, ProblemKind};
-use holdfast_fulltext::ExtendedCommand;
+use holdfast_fulltext::{Definition, ExtendedCommand};
 use holdfast_host::{BoxFuture, Moment};
+use serde_json::Value;
 use std::{
     sync::{Arc, Mutex, atomic::AtomicBool},
     time::Duration,
@@ -19,6 +20,8 @@ pub(crate) enum Level {
     Extended = 17,
     /// The store has applied [`ExtendedCommand::Upgrade`].
     Upgraded = 22,
+    /// The store has applied [`ExtendedCommand::UpgradeTo29`].
+    Version29 = 29,
 }
 
 /// Checks whether all members run at least a data version.
@@ -62,18 +65,29 @@ impl Reach<'_> {
     /// Returns the cluster's level, and upgrades the store if all members allow it.
     pub async fn current_level(self) -> Result<Level, SearchError> {
         let versions = &self.handle.versions;
-        if let Some((Level::Upgraded, _)) = *versions.known() {
-            return Ok(Level::Upgraded);
+        if let Some((Level::Version29, _)) = *versions.known() {
+            return Ok(Level::Version29);
         }
 
         let state = self
-            .look(|store, _| Ok((store.is_upgraded(), store.is_extended())))
+            .look(|store, _| {
+                Ok((
+                    store.is_version_29(),
+                    store.is_upgraded(),
+                    store.is_extended(),
+                ))
+            })
             .await?;
-        let (is_upgraded, is_extended) = state.unwrap_or_default();
-        let level = if is_upgraded {
+        let (is_version_29, is_upgraded, is_extended) = state.unwrap_or_default();
+        let level = if is_version_29 {
+            Level::Version29
+        } else if versions.supports(Level::Version29).await {
+            self.upgrade(ExtendedCommand::UpgradeTo29).await?;
+            Level::Version29
+        } else if is_upgraded {
             Level::Upgraded
         } else if versions.supports(Level::Upgraded).await {
-            self.upgrade().await?;
+            self.upgrade(ExtendedCommand::Upgrade).await?;
             Level::Upgraded
         } else if is_extended || versions.supports(Level::Extended).await {
             Level::Extended
@@ -87,13 +101,13 @@ impl Reach<'_> {
         Ok(level)
     }
 
-    async fn upgrade(self) -> Result<(), SearchError> {
+    async fn upgrade(self, command: ExtendedCommand) -> Result<(), SearchError> {
         let internal = Reach {
             parameters: None,
             identity: None,
             ..self
         };
-        match internal.propose_extended(ExtendedCommand::Upgrade).await {
+        match internal.propose_extended(command).await {
             // The request's own change has not been proposed yet, so its outcome is known.
             Err(SearchError::Node(problem)) if problem.kind == ProblemKind::OutcomeUnknown => {
                 Err(Problem::new(
@@ -118,12 +132,35 @@ impl Reach<'_> {
         Err(Problem::new(ProblemKind::Unavailable, message).into())
     }
 
-    /// Fails unless a new index would get the current text analysis, which it could not get later.
-    pub async fn require_current_analysis(self) -> Result<(), SearchError> {
-        match self.handle.versions.check {
-            Some(_) => self.require(Level::Upgraded).await,
-            None => Ok(()),
+    /// Fails unless new indexes would get the current text analysis and similarity, which they could not get later. Each has a
+    /// name, and a definition without its templates.
+    pub async fn require_current_analysis(
+        self,
+        indexes: Vec<(String, Value)>,
+    ) -> Result<(), SearchError> {
+        if self.handle.versions.check.is_none() || self.current_level().await? == Level::Version29 {
+            return Ok(());
         }
+        self.require(Level::Upgraded).await?;
+
+        let is_affected = self.look(move |store, _| {
+            // The command itself reports an invalid definition.
+            let mut composed = indexes
+                .iter()
+                .filter_map(|(name, own)| store.with_templates(name, own).ok());
+            Ok(composed
+                .any(|one| Definition::new_needs_version_29(&one["settings"], &one["mappings"])))
+        });
+        if is_affected.await? == Some(true) {
+            self.require(Level::Version29).await?;
+        }
+        Ok(())
+    }
+
+    /// Proposes a command that data version 29 added.
+    pub async fn propose_version_29(self, command: ExtendedCommand) -> Result<(), SearchError> {
+        self.require(Level::Version29).await?;
+        self.propose_extended(command).await.map(drop)
     }
 
     /// Proposes a command that data version 22 added.

@@ -56,6 +56,15 @@ pub enum ExtendedCommand {
     CreateTemplate(TemplateKind, String, String),
     /// Deletes the templates whose names match a pattern.
     DeleteTemplates(TemplateKind, String),
+    /// Like [`Upgrade`](Self::Upgrade), and also enables the options of data version 29. It and the variants after it require
+    /// that version on all replicas.
+    UpgradeTo29,
+    /// Creates the data stream of this name from the index template that matches it.
+    CreateDataStream(String),
+    /// Creates the next backing index of a data stream, provided that the second name is still that of its write index.
+    RollOverDataStream(String, String),
+    /// Deletes the data streams that match a list of patterns, with their backing indexes.
+    DeleteDataStreams(String),
 }
 
 /// The kinds of stored templates. Each has its own names.

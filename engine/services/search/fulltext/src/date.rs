@@ -90,6 +90,9 @@ enum Piece {
     Literal(char),
     /// A pattern letter and its repeat count.
     Part(char, usize),
+    /// The start and the end of an optional section, which a pattern writes in square brackets.
+    SectionStart,
+    SectionEnd,
 }
 
 /// The instant to which a date without a time, or a rounded date, resolves.
@@ -288,7 +291,11 @@ impl DateFormat {
                 .iter()
                 .any(|(known, _)| *known == name.trim_start_matches("strict_"))
         });
-        let is_later_part = |piece: &Piece| matches!(piece, Piece::Part(letter, _) if LATER_PARTS.contains(*letter));
+        let is_later_part = |piece: &Piece| match piece {
+            Piece::Part(letter, _) => LATER_PARTS.contains(*letter),
+            Piece::SectionStart | Piece::SectionEnd => true,
+            Piece::Literal(_) => false,
+        };
         let has_later_part = ways
             .iter()
             .any(|way| matches!(way, Way::Pattern(pieces) if pieces.iter().any(is_later_part)));
@@ -302,6 +309,14 @@ impl DateFormat {
     /// Returns whether the format needs data version 22.
     pub(crate) fn is_later(&self) -> bool {
         self.is_later
+    }
+
+    /// Returns whether the format has an optional section, which needs data version 29.
+    pub(crate) fn has_sections(&self) -> bool {
+        let is_start = |piece: &Piece| matches!(piece, Piece::SectionStart);
+        self.ways
+            .iter()
+            .any(|way| matches!(way, Way::Pattern(pieces) if pieces.iter().any(is_start)))
     }
 
     /// Parses a date. `zone` applies unless the date has an offset.
@@ -419,13 +434,20 @@ impl DateFormat {
 
 fn pieces(pattern: &str) -> Result<Vec<Piece>, String> {
     let (mut pieces, mut is_quoted) = (Vec::new(), false);
+    let mut open_sections = 0_usize;
     for written in pattern.chars() {
         let letter = if written == 'u' { 'y' } else { written };
         match pieces.last_mut() {
             _ if letter == '\'' => is_quoted = !is_quoted,
-            _ if is_quoted || !(letter.is_ascii_alphabetic() || letter == '[') => {
-                pieces.push(Piece::Literal(written))
+            _ if !is_quoted && letter == '[' => {
+                open_sections += 1;
+                pieces.push(Piece::SectionStart);
             }
+            _ if !is_quoted && letter == ']' && open_sections > 0 => {
+                open_sections -= 1;
+                pieces.push(Piece::SectionEnd);
+            }
+            _ if is_quoted || !letter.is_ascii_alphabetic() => pieces.push(Piece::Literal(written)),
             Some(Piece::Part(last, count @ ..9)) if *last == letter => *count += 1,
             _ if PARTS.contains(letter)
                 || LATER_PARTS.contains(letter)
@@ -435,7 +457,7 @@ fn pieces(pattern: &str) -> Result<Vec<Piece>, String> {
             }
             _ => {
                 return Err(format!(
-                    "date format [{pattern}] is not supported; patterns may use y, M, d, E, e, H, h, a, m, s, S, X and Z"
+                    "date format [{pattern}] is not supported; patterns may use y, M, d, E, e, H, h, a, m, s, S, X, Z and [optional sections]"
                 ));
             }
         }
@@ -443,11 +465,105 @@ fn pieces(pattern: &str) -> Result<Vec<Piece>, String> {
     Ok(pieces)
 }
 
+/// The progress of reading a date.
+#[derive(Clone)]
+struct Reading<'a> {
+    rest: &'a str,
+    /// The values of the [`PARTS`].
+    parts: [i32; 7],
+    zone: TimeZone,
+    /// The hours that AM or PM adds.
+    afternoon: Option<i32>,
+}
+
+impl Reading<'_> {
+    /// Consumes the text of a literal or a part.
+    fn read(&mut self, piece: Piece) -> Option<()> {
+        let text = self.rest;
+        self.rest = match piece {
+            Piece::SectionStart | Piece::SectionEnd => text,
+            Piece::Literal(letter) => text.strip_prefix(letter)?,
+            Piece::Part('X' | 'Z', _) => {
+                let rest = text.trim_start_matches(|letter: char| {
+                    letter.is_ascii_digit() || "Z+-:".contains(letter)
+                });
+                self.zone = offset(&text[..text.len() - rest.len()])?;
+                rest
+            }
+            Piece::Part('E', count) => read_name(text, &WEEKDAYS, count)?.1,
+            Piece::Part('e', count) => read_part(text, 'e', count)?.1,
+            Piece::Part('a', _) => {
+                let (half, rest) = read_name(text, &["AM", "PM"], 4)?;
+                self.afternoon = Some(12 * (half - 1));
+                rest
+            }
+            Piece::Part('h', count) => {
+                let (hour, rest) =
+                    read_part(text, 'h', count).filter(|(hour, _)| (1..=12).contains(hour))?;
+                self.parts[3] = hour;
+                rest
+            }
+            Piece::Part(letter, count) => {
+                let (number, rest) = read_part(text, letter, count)?;
+                self.parts[PARTS.find(letter)?] = number;
+                rest
+            }
+        };
+        Some(())
+    }
+
+    /// Consumes a pattern with optional sections. A section that does not match in full consumes nothing.
+    fn read_sections(&mut self, pieces: &[Piece]) -> Option<()> {
+        let mut starts = Vec::new();
+        // The depth inside a section that did not match.
+        let mut skipped = 0_usize;
+        for piece in pieces {
+            match (piece, skipped) {
+                (Piece::SectionStart, 0) => starts.push(self.clone()),
+                (Piece::SectionEnd, 0) => drop(starts.pop()),
+                (Piece::SectionStart, _) => skipped += 1,
+                (Piece::SectionEnd, _) => skipped -= 1,
+                (_, 0) if self.read(*piece).is_none() => {
+                    *self = starts.pop()?;
+                    skipped = 1;
+                }
+                _ => {}
+            }
+        }
+        self.rest.is_empty().then_some(())
+    }
+
+    /// Consumes a pattern without sections. An offset at its end may be absent.
+    fn read_all(&mut self, way: &Way, pieces: &[Piece], format: &DateFormat) -> Option<()> {
+        let mut may_have_offset = false;
+        for (index, piece) in pieces.iter().enumerate() {
+            let is_offset = matches!(piece, Piece::Part('X' | 'Z', _));
+            may_have_offset = match piece {
+                Piece::Literal(letter) => {
+                    matches!(way, Way::Iso(_)) && !self.rest.starts_with(*letter)
+                }
+                _ => is_offset && !(format.is_later && index + 1 < pieces.len()),
+            };
+            if may_have_offset {
+                break;
+            }
+            self.read(*piece)?;
+            if is_offset && self.rest.is_empty() {
+                return None;
+            }
+        }
+        if !self.rest.is_empty() {
+            self.zone = offset(self.rest).filter(|_| may_have_offset)?;
+        }
+        Some(())
+    }
+}
+
 impl Way {
     /// Returns the milliseconds of a date, and the nanoseconds beyond them.
     fn read(
         &self,
-        mut text: &str,
+        text: &str,
         zone: &Zone,
         rounding: Rounding,
         format: &DateFormat,
@@ -456,48 +572,30 @@ impl Way {
             Way::Epoch(unit) => return read_epoch(text, *unit, zone),
             Way::Iso(pieces) | Way::Pattern(pieces) => pieces,
         };
-        let mut parts = match rounding {
-            Rounding::Down => [1970, 1, 1, 0, 0, 0, 0],
-            Rounding::Up => [1970, 1, 1, 23, 59, 59, 999_999_999],
+        let mut reading = Reading {
+            rest: text,
+            parts: match rounding {
+                Rounding::Down => [1970, 1, 1, 0, 0, 0, 0],
+                Rounding::Up => [1970, 1, 1, 23, 59, 59, 999_999_999],
+            },
+            zone: zone.0.clone(),
+            afternoon: None,
         };
-        let mut zone = zone.0.clone();
-        let mut may_have_offset = false;
-        let mut afternoon = None;
-        for (place, piece) in pieces.iter().enumerate() {
-            match *piece {
-                Piece::Literal(letter) if text.starts_with(letter) => {
-                    text = &text[letter.len_utf8()..]
-                }
-                Piece::Literal(_) if matches!(self, Way::Pattern(_)) => return None,
-                Piece::Part('X' | 'Z', _) if format.is_later && place + 1 < pieces.len() => {
-                    let length = text.find(|letter: char| {
-                        !letter.is_ascii_digit() && !"Z+-:".contains(letter)
-                    })?;
-                    zone = offset(&text[..length])?;
-                    text = &text[length..];
-                }
-                Piece::Literal(_) | Piece::Part('X' | 'Z', _) => {
-                    may_have_offset = true;
-                    break;
-                }
-                Piece::Part('E', count) => text = read_name(text, &WEEKDAYS, count)?.1,
-                Piece::Part('e', count) => text = read_part(text, 'e', count)?.1,
-                Piece::Part('a', _) => {
-                    let (half, rest) = read_name(text, &["AM", "PM"], 4)?;
-                    (afternoon, text) = (Some(12 * (half - 1)), rest);
-                }
-                Piece::Part('h', count) => {
-                    (parts[3], text) =
-                        read_part(text, 'h', count).filter(|(hour, _)| (1..=12).contains(hour))?;
-                }
-                Piece::Part(letter, count) => {
-                    (parts[PARTS.find(letter)?], text) = read_part(text, letter, count)?
-                }
-            }
+        if pieces
+            .iter()
+            .any(|piece| matches!(piece, Piece::SectionStart))
+        {
+            reading.read_sections(pieces)?;
+        } else {
+            reading.read_all(self, pieces, format)?;
         }
-        if !text.is_empty() {
-            zone = offset(text).filter(|_| may_have_offset)?;
-        }
+
+        let Reading {
+            mut parts,
+            zone,
+            afternoon,
+            ..
+        } = reading;
         parts[3] = afternoon.map_or(parts[3], |hours| parts[3] % 12 + hours);
 
         let [_, month, day, hour, minute, second, _] = parts.map(|part| part as i8);
@@ -586,6 +684,7 @@ impl Piece {
     fn print(self, time: &ZonedDateTime) -> String {
         let (letter, count) = match self {
             Piece::Literal(letter) => return letter.to_string(),
+            Piece::SectionStart | Piece::SectionEnd => return String::new(),
             Piece::Part(letter, count) => (letter, count),
         };
         let month = MONTHS[time.month() as usize - 1];

@@ -6,15 +6,19 @@
 
 use serde::{Deserialize, Serialize};
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Edition {
     /// Only the options from before data version 22.
     Original,
     /// All options, but existing analyzer names keep their original meaning.
     Upgraded,
-    /// All options, and the current meaning of analyzer names.
+    /// All options, and the meaning that data version 22 gave to analyzer names.
+    #[serde(rename = "current")]
+    Version22,
+    /// Since data version 29: `english` has Lucene's stop words, and `articles_case` and the default similarity apply.
     #[default]
+    #[serde(rename = "version29")]
     Current,
 }
 

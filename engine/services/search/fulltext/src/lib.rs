@@ -42,7 +42,7 @@ pub use part::Document;
 pub use search::{
     Address, By, Clause, Completion, Explanation, Fragments, Highlighter, Hit, Hits,
     IntervalFilter, IntervalOrder, Intervals, Key, Matching, Missing, Page, Position, Scored,
-    Search, Similar, Sort, View, while_wanted,
+    Search, Similar, Sort, View, check_cancelled, while_wanted,
 };
 pub use store::{Absent, Store, StoreOptions};
 

@@ -1,6 +1,9 @@
 //! Lists and changes aliases, and rolls them over to new indexes.
 
-use super::{Answer, Reply, Request, indexes::acknowledged, query::check_alias_filters};
+use super::{
+    Answer, Reply, Request, data_streams::generation, indexes::acknowledged,
+    query::check_alias_filters,
+};
 use crate::handle::SearchError;
 use holdfast_fulltext::{
     Absent, AliasAction, AliasChange, Command, Error, ErrorKind, ExtendedCommand, IndexInfo,
@@ -34,7 +37,8 @@ pub(crate) fn aliases(index: &IndexInfo, patterns: &str) -> Value {
     index
         .aliases
         .iter()
-        .filter(|(alias, _)| is_listed(alias))
+        // The only alias of a backing index is the name of its data stream.
+        .filter(|(alias, _)| is_listed(alias) && index.definition.data_stream().is_none())
         .map(describe)
         .collect()
 }
@@ -286,7 +290,21 @@ fn next_name(index: &str) -> Result<String, String> {
     numbered.ok_or_else(|| format!("index name [{index}] does not end with - and a number; specify the name of the new index"))
 }
 
-/// Creates the next index for an alias, and makes it the write index.
+/// Returns the actions that make a new index the write index of an alias.
+fn move_alias(alias: &str, old: &IndexInfo, new: &str) -> Vec<AliasAction> {
+    let mut options = aliases(old, alias)[alias].take();
+    let addition = AliasAction::Add(new.to_owned(), alias.to_owned(), options.to_string());
+    let demotion = match options.get_mut("is_write_index") {
+        Some(flag) => {
+            *flag = false.into();
+            AliasAction::Add(old.name.clone(), alias.to_owned(), options.to_string())
+        }
+        None => AliasAction::Remove(old.name.clone(), alias.to_owned()),
+    };
+    vec![addition, demotion]
+}
+
+/// Creates the next index for an alias or a data stream, and makes it the write index.
 pub(super) async fn rollover(request: &Request<'_>, name: Option<&str>) -> Answer {
     let (reach, alias, is_dry_run) = (request.reach, request.names(), request.flag("dry_run"));
     let mut definition = request.json()?;
@@ -306,34 +324,34 @@ pub(super) async fn rollover(request: &Request<'_>, name: Option<&str>) -> Answe
             "rollover target [{alias}] is not an alias with a write index"
         ))
     })?;
-    let new = name.map_or_else(|| next_name(&old.name), |name| Ok(name.to_owned()))?;
     let results = check_conditions(old, &conditions, reach.now())?;
-    reach.validate_creation(&new, &definition).await?;
-
     let rolls_over =
         !is_dry_run && (results.is_empty() || results.values().any(|is_met| *is_met == true));
-    if rolls_over {
-        let mut options = aliases(old, alias)[alias].take();
-        let mut actions = vec![AliasAction::Add(
-            new.clone(),
-            alias.to_owned(),
-            options.to_string(),
-        )];
-        actions.push(match options.get_mut("is_write_index") {
-            Some(flag) => {
-                *flag = false.into();
-                AliasAction::Add(old.name.clone(), alias.to_owned(), options.to_string())
-            }
-            None => AliasAction::Remove(old.name.clone(), alias.to_owned()),
-        });
-        reach
-            .propose_upgraded(ExtendedCommand::Rollover(
-                new.clone(),
-                definition.to_string(),
-                actions,
-            ))
-            .await?;
-    }
+
+    let new = if old.definition.data_stream().is_some() {
+        if name.is_some() || definition != json!({}) {
+            return Err(
+                format!("the rollover of data stream [{alias}] accepts only [conditions]").into(),
+            );
+        }
+        if rolls_over {
+            let command = ExtendedCommand::RollOverDataStream(alias.to_owned(), old.name.clone());
+            reach.propose_version_29(command).await?;
+        }
+        format!(".ds-{alias}-{:06}", generation(old) + 1)
+    } else {
+        let new = name.map_or_else(|| next_name(&old.name), |name| Ok(name.to_owned()))?;
+        reach.validate_creation(&new, &definition).await?;
+        if rolls_over {
+            let actions = move_alias(alias, old, &new);
+            let command = ExtendedCommand::Rollover(new.clone(), definition.to_string(), actions);
+            reach
+                .require_current_analysis(vec![(new.clone(), definition)])
+                .await?;
+            reach.propose_upgraded(command).await?;
+        }
+        new
+    };
     Ok(json!({
         "acknowledged": rolls_over, "shards_acknowledged": rolls_over, "old_index": old.name, "new_index": new,
         "rolled_over": rolls_over, "dry_run": is_dry_run, "conditions": results,

@@ -112,6 +112,7 @@ pub(super) async fn cat(request: &Request<'_>, table: &str, names: &str) -> Answ
         "aliases" => {
             let pairs = indexes
                 .iter()
+                .filter(|index| index.definition.data_stream().is_none())
                 .flat_map(|index| index.aliases.keys().map(move |alias| (alias, &index.name)));
             (
                 "alias index",

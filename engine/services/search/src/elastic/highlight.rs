@@ -46,11 +46,11 @@ fn read_shape(options: &Options<'_>, usual: &Fragments) -> Result<Fragments, Str
     if shape.tags.iter().any(|tag| tag.len() > 256) {
         return Err("a highlight tag exceeds the limit of 256 bytes".to_owned());
     }
-    // One highlighter handles all types. It analyses the whole text, and splits at sentences and words regardless of
-    // language.
+    // These two types mark the same words, whereas `fvh` marks a phrase as a whole. The highlighter analyses the whole text,
+    // and splits at sentences and words regardless of language.
+    options.choice("type", &[("unified", ()), ("plain", ())])?;
     options.choice("boundary_scanner", &[("sentence", ()), ("chars", ())])?;
     options.ignore(&[
-        "type",
         "fragmenter",
         "boundary_scanner_locale",
         "max_analyzed_offset",

@@ -7,6 +7,7 @@ mod by_query;
 mod capabilities;
 mod cluster;
 mod collapse;
+mod data_streams;
 mod documents;
 mod fields;
 mod highlight;
@@ -212,6 +213,9 @@ fn describes<'a>(
         ("GET" | "POST", ["_refresh" | "_flush" | "_forcemerge"]) => {
             Box::pin(indexes::refresh(request))
         }
+        ("GET", ["_data_stream", names @ ..]) if request.indexes.is_none() && names.len() < 2 => {
+            Box::pin(data_streams::list(request, names.first().unwrap_or(&"*")))
+        }
         ("GET", [kind, names @ ..]) if request.indexes.is_none() && names.len() < 2 => Box::pin(
             templates::get(request, templates::kind(kind)?, names.first().copied()),
         ),
@@ -228,6 +232,10 @@ fn defines<'a>(
     Some(match (method, path, request.indexes.is_some()) {
         ("PUT", ["_settings"], _) => Box::pin(indexes::define(request, "settings")),
         ("POST", ["_aliases"], false) => Box::pin(aliases::change_many(request)),
+        ("PUT", ["_data_stream", name], false) => Box::pin(data_streams::create(request, name)),
+        ("DELETE", ["_data_stream", names], false) => {
+            Box::pin(data_streams::delete(request, names))
+        }
         ("PUT" | "POST", [kind, name], false) => {
             Box::pin(templates::put(request, templates::kind(kind)?, name))
         }

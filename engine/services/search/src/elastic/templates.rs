@@ -7,7 +7,7 @@ use super::{
     request::object,
     search,
 };
-use crate::{define::validate_new, handle::SearchError};
+use crate::{define::validate_new, handle::SearchError, upgrade::Level};
 use holdfast_fulltext::{
     ErrorKind, ExtendedCommand, TemplateKind,
     options::{Options, fits},
@@ -23,6 +23,16 @@ pub(super) fn kind(segment: &str) -> Option<TemplateKind> {
         "_scripts" => TemplateKind::Script,
         _ => return None,
     })
+}
+
+/// Accepts only the default value of each option of a data stream.
+fn check_data_stream(stream: &Value) -> Result<(), String> {
+    let options = Options::of("data_stream", stream)?;
+    options.choice("hidden", &[("false", ())])?;
+    options.choice("allow_custom_routing", &[("false", ())])?;
+    let field = Options::of("timestamp_field", options.value("timestamp_field"))?;
+    field.choice("name", &[("@timestamp", ())])?;
+    field.finish().and(options.finish())
 }
 
 /// Validates a template, and returns it in the form in which it is stored.
@@ -64,6 +74,9 @@ fn normalized(kind: TemplateKind, body: &Value) -> Result<Value, String> {
     if kind == TemplateKind::Index {
         options.count("priority")?;
         stored["composed_of"] = options.texts("composed_of")?.into();
+        if let Some(stream) = options.get("data_stream") {
+            check_data_stream(stream)?;
+        }
     }
     options.finish().map(|()| stored)
 }
@@ -96,7 +109,20 @@ pub(super) async fn put(request: &Request<'_>, kind: TemplateKind, name: &str) -
         // A component may refer to analyzers that another one defines.
         _ => json!({"settings": template["template"]["settings"]}),
     };
+    let has_data_stream = !template["data_stream"].is_null();
+    if has_data_stream
+        && definition["aliases"]
+            .as_object()
+            .is_some_and(|aliases| !aliases.is_empty())
+    {
+        return Err("a template with [data_stream] does not support [aliases]"
+            .to_owned()
+            .into());
+    }
     reach.search(move || Ok(validate_new(&definition)?)).await?;
+    if has_data_stream {
+        reach.require(Level::Version29).await?;
+    }
     reach
         .propose_upgraded(command(kind, name.to_owned(), template.to_string()))
         .await?;

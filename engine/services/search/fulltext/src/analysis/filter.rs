@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     edition::Edition,
-    options::{Options, instead},
+    options::{Options, instead, text_of},
 };
 use frostem::{Algorithm, Stemmer};
 use std::{
@@ -70,7 +70,10 @@ pub(super) enum Filter {
     /// Removes `'s`.
     Possessive,
     /// Removes these words and their apostrophe.
-    Elision(Vec<String>),
+    Elision {
+        articles: Vec<String>,
+        ignores_case: bool,
+    },
     Synonyms(Arc<Synonyms>),
     Grams(Grams, Original),
     Length(RangeInclusive<usize>),
@@ -132,14 +135,7 @@ impl Filter {
                 edition,
             )?,
             "porter_stem" => Filter::stemmer("porter", edition)?,
-            "elision" => {
-                options.ignore(&["articles_case"]);
-                let articles =
-                    Some(options.texts("articles")?).filter(|articles| !articles.is_empty());
-                Filter::Elision(
-                    articles.unwrap_or_else(|| ELIDED.split(' ').map(str::to_owned).collect()),
-                )
-            }
+            "elision" => Filter::elision(options, edition)?,
             "synonym" | "synonym_graph" => {
                 Filter::Synonyms(Arc::new(Synonyms::read(options, before)?))
             }
@@ -168,6 +164,20 @@ impl Filter {
                     ));
                 }
             },
+        })
+    }
+
+    fn elision(options: &Options<'_>, edition: Edition) -> Result<Filter, String> {
+        // Despite its name, `articles_case` makes the filter ignore case.
+        let has_flag = text_of(options.value("articles_case")).is_some_and(|flag| flag == "true");
+        let mut articles = options.texts("articles")?;
+        let ignores_case = has_flag || articles.is_empty() || edition < Edition::Current;
+        if articles.is_empty() {
+            articles.extend(ELIDED.split(' ').map(str::to_owned));
+        }
+        Ok(Filter::Elision {
+            articles,
+            ignores_case,
         })
     }
 
@@ -202,7 +212,7 @@ impl Filter {
 
     fn stemmer(name: &str, edition: Edition) -> Result<Filter, String> {
         let name = name.to_lowercase();
-        let is_current = edition == Edition::Current;
+        let is_current = edition >= Edition::Version22;
         let (name, folds) = match name
             .strip_prefix("folded_")
             .filter(|_| edition.has_all_options())
@@ -307,11 +317,14 @@ impl Filter {
                         .into()
                 });
             }
-            Filter::Elision(articles) => tokens.map(|term| match term.split_once(['\'', '’']) {
+            Filter::Elision {
+                articles,
+                ignores_case,
+            } => tokens.map(|term| match term.split_once(['\'', '’']) {
                 Some((first, rest))
-                    if articles
-                        .iter()
-                        .any(|article| article.eq_ignore_ascii_case(first)) =>
+                    if articles.iter().any(|article| {
+                        article == first || *ignores_case && article.eq_ignore_ascii_case(first)
+                    }) =>
                 {
                     rest.into()
                 }

@@ -17,8 +17,7 @@ use std::{
 /// The maximum number of filters in an analyzer.
 const MAX_FILTERS: usize = 32;
 
-/// English stop words in addition to Lucene's. They are more frequent in questions than in documents, so they would get
-/// too much weight.
+/// The words that `english` drops in addition to Lucene's, in indexes from before data version 29.
 const QUESTION_WORDS: &str = "been being did do does doing from had has have having how its than them those were what when where which whom whose why";
 
 /// Looks up analyzers by name, and caches them.
@@ -257,13 +256,19 @@ impl Analyzers {
         let mut filters = match language.as_str() {
             "english" => vec![json!({"type": "stemmer", "language": "possessive_english"})],
             "french" | "catalan" => vec![json!("elision")],
-            "italian" => vec![json!({"type": "elision", "articles": italian})],
+            "italian" => {
+                vec![json!({"type": "elision", "articles": italian, "articles_case": true})]
+            }
             _ => Vec::new(),
         };
         let words = match stop_words(&language) {
-            Some(_) if language == "english" => format!("_english_ {QUESTION_WORDS}"),
+            Some(_) if language == "english" && self.edition < Edition::Current => {
+                format!("_english_ {QUESTION_WORDS}")
+            }
             Some(_) => format!("_{language}_"),
-            None if language == "czech" && self.edition == Edition::Current => "_czech_".to_owned(),
+            None if language == "czech" && self.edition >= Edition::Version22 => {
+                "_czech_".to_owned()
+            }
             None => "_none_".to_owned(),
         };
         filters.extend([
@@ -278,7 +283,7 @@ impl Analyzers {
         {
             filters.push(json!({"type": "keyword_marker", "keywords": words}));
         }
-        let folds = self.edition == Edition::Current
+        let folds = self.edition >= Edition::Version22
             && kind != "snowball"
             && FOLDED.contains(&language.as_str());
         filters.push(json!({"type": "stemmer", "language": if folds { format!("folded_{language}") } else { language }}));

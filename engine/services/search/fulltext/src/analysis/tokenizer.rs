@@ -131,7 +131,7 @@ impl Tokenizer {
             }
         };
         Ok(match kind {
-            "standard" if edition == Edition::Current => {
+            "standard" if edition >= Edition::Version22 => {
                 options.choice("max_token_length", &[("255", ())])?;
                 Tokenizer::Standard(Emoji::Kept)
             }

@@ -97,10 +97,10 @@ impl<'a> Asking<'a> {
         let mut fields = definition.default_fields();
         if fields.is_empty() {
             let is_read = |field: &&Field| {
-                field.kind == Kind::Text && field.is_indexed
-                    || field.kind == Kind::Keyword
-                        && field.encoding == Encoding::Plain
-                        && field.path == field.name
+                let is_keyword = field.kind == Kind::Keyword
+                    && field.encoding == Encoding::Plain
+                    && field.path == field.name;
+                field.is_searchable && (field.kind == Kind::Text || is_keyword)
             };
             fields.extend(
                 definition.fields[1..]
@@ -172,6 +172,7 @@ impl<'a> Asking<'a> {
             let is_text = first.field.kind == Kind::Text;
             let is_alike = |other: &mut Target<'_>| {
                 other.field.kind == Kind::Text
+                    && other.field.is_searchable
                     && self.context.analyzer(other.field) == self.context.analyzer(first.field)
             };
             let query = match leaf {
@@ -186,7 +187,7 @@ impl<'a> Asking<'a> {
                         if first.is_lenient
                             && (first.field.kind.is_numeric()
                                 || first.field.encoding != Encoding::Plain
-                                || !first.field.is_indexed
+                                || !first.field.is_searchable
                                 || first.field.extension.omits_frequencies) =>
                     {
                         continue;
@@ -308,10 +309,8 @@ impl Field {
 
     /// Builds the query for a leaf in this field. Returns `None` if analysis leaves no term.
     pub fn query(&self, leaf: &Leaf, context: &Context) -> Result<Option<Query>, String> {
+        self.check_searchable()?;
         let ranges = match leaf {
-            _ if !self.is_indexed => {
-                return Err(format!("field [{}] is not indexed", self.name));
-            }
             _ if !self.is_comparable() => {
                 return Err(self.rejects("this query requires text, numbers or dates"));
             }

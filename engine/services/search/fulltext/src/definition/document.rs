@@ -1,6 +1,6 @@
 //! Validates and analyses a document, so that indexing it cannot fail.
 
-use super::{Definition, Encoding, Field, Kind};
+use super::{Definition, Encoding, Field, Kind, TIMESTAMP};
 use crate::{
     Analyzer, Mutant,
     options::{Options, listed, text_of},
@@ -74,6 +74,8 @@ impl Definition {
         flat: &Flattened<'_>,
         mutant: Option<Mutant>,
     ) -> Result<(Vec<Prepared>, Prepared), String> {
+        self.check_nested_objects(flat.inner_first.len())?;
+        self.check_timestamp(flat)?;
         let mut entries = self.entries(flat)?;
         entries.sort_by_key(|entry| (entry.object, entry.slot));
         let gap = if planted!(mutant, ValuesJoined) {
@@ -113,6 +115,23 @@ impl Definition {
         Ok((
             nested.collect::<Result<_, _>>()?,
             prepare(0, Prepared::new(flat.objects[0].json.len()))?,
+        ))
+    }
+
+    /// Requires the one timestamp that each document of a data stream has.
+    fn check_timestamp(&self, flat: &Flattened<'_>) -> Result<(), String> {
+        let Some(stream) = self.data_stream() else {
+            return Ok(());
+        };
+        let timestamps = flat
+            .scalars
+            .iter()
+            .filter(|scalar| scalar.path == TIMESTAMP && scalar.json != "null");
+        if timestamps.count() == 1 {
+            return Ok(());
+        }
+        Err(format!(
+            "a document of data stream [{stream}] must have exactly one value in [{TIMESTAMP}]"
         ))
     }
 

@@ -77,6 +77,7 @@ impl Definition {
         }
         if let Cow::Owned(next) = &mut next {
             next.read_fields()?;
+            next.check_growth(self)?;
         }
         Ok(next)
     }

@@ -98,6 +98,8 @@ pub struct Field {
     /// The field's number in the index, which never changes.
     pub(crate) slot: usize,
     pub(crate) is_indexed: bool,
+    /// False if the mapping disables both `index` and `doc_values`, or `index` for text. Only queries depend on it.
+    pub(crate) is_searchable: bool,
     /// Keywords longer than this are not indexed.
     pub(super) ignore_above: usize,
     pub(super) ignores_malformed: bool,
@@ -166,6 +168,7 @@ impl Field {
             Field::read(name, slot, &mapping, analyzers).map(Box::new)
         });
         let [analyzer, search_analyzer] = analyzers_of(kind, &options, analyzers)?;
+        let is_disabled = |key| text_of(options.value(key)).is_some_and(|flag| flag == "false");
         let field = Field {
             name: name.to_owned(),
             path: name.to_owned(),
@@ -175,13 +178,15 @@ impl Field {
             format,
             slot,
             is_indexed: options.flag("index")? != Some(false) || kind != Kind::Text,
+            is_searchable: options.flag("index")? != Some(false)
+                || kind != Kind::Text && !is_disabled("doc_values"),
             ignore_above: options.count("ignore_above")?.unwrap_or(usize::MAX),
             ignores_malformed: options.flag("ignore_malformed")?.unwrap_or(false),
             coerces: options.flag("coerce")?.unwrap_or(true),
             null_value: options.text("null_value")?,
             copy_to: options.texts("copy_to")?,
             subfields: Vec::new(),
-            has_norms: text_of(options.value("norms")).is_none_or(|norms| norms != "false"),
+            has_norms: !is_disabled("norms"),
             extension: Extension::default(),
             encoding,
             encoded_type: (encoding != Encoding::Plain).then_some(type_name),
@@ -252,6 +257,27 @@ impl Field {
         Ok(())
     }
 
+    /// Applies `index.similarity.default`, unless the mapping names a similarity.
+    pub(super) fn inherit_similarity(
+        &mut self,
+        mapping: &Value,
+        settings: &Value,
+    ) -> Result<(), String> {
+        let default = &settings["similarity"]["default"];
+        if self.kind == Kind::Text && mapping["similarity"].is_null() && !default.is_null() {
+            self.bm25 = read_bm25("default", default)?;
+        }
+        Ok(())
+    }
+
+    /// Fails if the mapping excludes the field from searches.
+    pub fn check_searchable(&self) -> Result<(), String> {
+        if self.is_searchable {
+            return Ok(());
+        }
+        Err(format!("field [{}] is not indexed", self.name))
+    }
+
     /// Rounds a number as the field stores it.
     pub(super) fn scaled(&self, number: f64) -> f64 {
         self.extension.scaling_factor.map_or(number, |factor| {
@@ -306,7 +332,7 @@ impl Field {
 }
 
 /// Parses a similarity from the settings of an index.
-fn read_bm25(name: &str, similarity: &Value) -> Result<(f32, f32), String> {
+pub(super) fn read_bm25(name: &str, similarity: &Value) -> Result<(f32, f32), String> {
     if similarity.is_null() {
         return Err(format!(
             "unknown similarity [{name}]; define it in [index.similarity] with the type [BM25]"

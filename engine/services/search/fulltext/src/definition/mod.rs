@@ -5,6 +5,7 @@ mod document;
 mod dynamic;
 mod encoding;
 mod field;
+mod limits;
 mod metadata;
 mod nested;
 mod state;
@@ -38,6 +39,8 @@ const MAX_FIELDS: usize = 2000;
 const HISTORY: &str = "15m";
 /// The name of the document id field, which has slot 0.
 pub const ID: &str = "_id";
+/// The date field that each document of a data stream has.
+pub(crate) const TIMESTAMP: &str = "@timestamp";
 
 /// The key of `extended_from` in the saved settings. Earlier releases reject it, and therefore do not open the index.
 const EXTENDED_FROM: &str = "extended_from";
@@ -90,6 +93,7 @@ impl Definition {
             extended_from: edition.has_all_options().then_some(0),
             state: State {
                 edition,
+                has_version_29_options: edition == Edition::Current,
                 ..State::default()
             },
         }
@@ -133,7 +137,8 @@ impl Definition {
             extended_from: extended_from.map(|slot| slot as usize),
             ..Definition::empty(edition)
         };
-        empty.changed(&settings, mappings)
+        // The limits are not checked, because one may have been lowered after the fields were added.
+        empty.merged(Format::Original, &settings, mappings)
     }
 
     /// Returns the definition with additional settings and mappings.
@@ -145,6 +150,16 @@ impl Definition {
     }
 
     pub(crate) fn changed_in(
+        &self,
+        format: Format,
+        settings: &Value,
+        mappings: &Value,
+    ) -> Result<Definition, String> {
+        let next = self.merged(format, settings, mappings)?;
+        next.check_growth(self).map(|()| next)
+    }
+
+    fn merged(
         &self,
         format: Format,
         settings: &Value,
@@ -181,8 +196,10 @@ impl Definition {
             "merge",
             "routing",
         ]);
-        // These raise limits that do not exist here.
-        options.ignore(&["max_ngram_diff", "max_shingle_diff", "highlight"]);
+        // Checked by `validate`.
+        options.ignore(&["max_ngram_diff", "max_shingle_diff"]);
+        // This limits the text that is analysed for highlighting, but all of it is here.
+        options.ignore(&["highlight"]);
         options.finish()?;
         next.map("", mappings)?;
         next.read_fields().map(|()| next)
@@ -272,8 +289,16 @@ impl Definition {
     fn read_field(&mut self, name: &str, mapping: &Value) -> Result<Field, String> {
         let slot = self.slot(name)?;
         let mut field = Field::read(name, slot, mapping, &self.analyzers)?;
+        if field.format.has_sections() && !self.state.has_version_29_options {
+            return Err(format!(
+                "optional sections in the [format] of [{name}] require data version 29"
+            ));
+        }
         if self.extended_from.is_some_and(|first| slot >= first) {
             field.extend(mapping, &self.settings)?;
+        }
+        if self.state.edition == Edition::Current {
+            field.inherit_similarity(mapping, &self.settings)?;
         }
         Ok(field)
     }

@@ -31,6 +31,13 @@ pub(crate) struct State {
     pub is_closed: bool,
     /// The `filter`, `index_routing` and `search_routing` of each alias that has any.
     pub aliases: BTreeMap<String, Map<String, Value>>,
+    /// Whether the mapping limits are enforced, and date formats may have optional sections. Like `data_stream`, it is saved
+    /// only if set, so that the state equals that of members from before data version 29.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_version_29_options: bool,
+    /// The data stream that the index backs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub data_stream: Option<String>,
 }
 
 /// Validates the settings that data version 22 added.
@@ -53,7 +60,8 @@ pub(super) fn check_settings(options: &Options<'_>) -> Result<(), String> {
 
     // Read by the fields that use it.
     options.ignore(&["similarity"]);
-    // These tune sharding, recovery, caches, logging and the layout of segments, and cannot change a result.
+    // These tune sharding, recovery, caches, logging and storage, and cannot change a result. `validate` rejects `sort`, and the
+    // members of `search` that could.
     options.ignore(&[
         "number_of_routing_shards",
         "priority",
@@ -82,10 +90,26 @@ impl Definition {
         next
     }
 
+    /// Returns the definition with the options of data version 29 enabled. It keeps its analysis and its similarities.
+    pub(crate) fn upgraded_to_29(&self) -> Definition {
+        let mut next = if self.state.edition.has_all_options() {
+            self.clone()
+        } else {
+            self.upgraded()
+        };
+        next.state.has_version_29_options = true;
+        next
+    }
+
+    /// Returns the name of the data stream that the index backs.
+    pub fn data_stream(&self) -> Option<&str> {
+        self.state.data_stream.as_deref()
+    }
+
     /// Returns whether the index analyzes text as before data version 22.
     #[doc(hidden)]
     pub fn has_old_analysis(&self) -> bool {
-        self.state.edition != Edition::Current
+        self.state.edition < Edition::Version22
     }
 
     /// Returns whether the index is closed, which rejects searches and document operations.

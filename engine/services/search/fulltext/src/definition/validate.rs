@@ -3,7 +3,7 @@
 //! Stored definitions and logged commands bypass these checks, so anything that earlier versions accepted still loads
 //! and replays identically.
 
-use super::{Definition, Format};
+use super::{Definition, Format, field::read_bm25, limits::MAPPING_LIMITS};
 use crate::{
     edition::Edition,
     options::{Options, listed, text_of},
@@ -20,8 +20,55 @@ const IMMUTABLE: [(&str, &str); 5] = [
 ];
 /// Settings under `mapping` that are defaults for fields.
 const FIELD_DEFAULTS: [(&str, &str); 2] = [("ignore_malformed", "false"), ("coerce", "true")];
+/// Mapping options, with the only types on which they have an effect.
+const TYPED: [(&str, &[&str]); 3] = [
+    ("format", &["date", "date_nanos", "date_range"]),
+    ("ignore_above", &["keyword", "wildcard"]),
+    ("scaling_factor", &["scaled_float"]),
+];
+/// The names in a definition that may select analysis which data version 29 changed.
+const CHANGED_ANALYSIS: [&str; 3] = ["english", "snowball", "elision"];
+
+fn has_changed_analysis(value: &Value) -> bool {
+    match value {
+        Value::String(name) => CHANGED_ANALYSIS.contains(&name.as_str()),
+        Value::Array(items) => items.iter().any(has_changed_analysis),
+        Value::Object(members) => members.values().any(has_changed_analysis),
+        _ => false,
+    }
+}
 
 impl Definition {
+    /// Returns whether a valid new index would be rejected, or behave differently, before data version 29.
+    #[doc(hidden)]
+    pub fn new_needs_version_29(settings: &Value, mappings: &Value) -> bool {
+        let Ok(earlier) = Definition::empty(Edition::Version22).changed(settings, mappings) else {
+            return true;
+        };
+        has_changed_analysis(settings)
+            || has_changed_analysis(mappings)
+            || !earlier.settings["similarity"]["default"].is_null()
+            || MAPPING_LIMITS
+                .iter()
+                .any(|name| !earlier.settings["mapping"][name].is_null())
+    }
+
+    /// Like [`new_needs_version_29`](Self::new_needs_version_29), for a change of this index.
+    #[doc(hidden)]
+    pub fn needs_version_29(&self, settings: &Value, mappings: &Value) -> bool {
+        if self.state.has_version_29_options {
+            return false;
+        }
+        let upgraded = self.upgraded_to_29();
+        let Ok(next) = upgraded.changed_in(Format::Extended, settings, mappings) else {
+            return false;
+        };
+        let is_changed = |name| next.settings["mapping"][name] != self.settings["mapping"][name];
+        let is_affected = MAPPING_LIMITS.into_iter().any(is_changed)
+            || next.fields.iter().any(|field| field.format.has_sections());
+        is_affected && upgraded.validate_change(settings, mappings).is_ok()
+    }
+
     /// Validates the settings and mappings of a new index. Returns whether they need an
     /// [`ExtendedCommand`](crate::ExtendedCommand).
     pub fn validate_new(settings: &Value, mappings: &Value) -> Result<bool, String> {
@@ -63,38 +110,67 @@ impl Definition {
             &next.settings["mapping"],
             &FIELD_DEFAULTS,
         )?;
+        if next.settings["similarity"]["default"] != self.settings["similarity"]["default"] {
+            return Err(
+                "[index.similarity.default] cannot be changed; reindex into a new index".to_owned(),
+            );
+        }
         self.validate(&next)
     }
 
     /// Validates only what changed, so that an index with an option that is now rejected can still be updated.
     fn validate(&self, next: &Definition) -> Result<bool, String> {
-        if next.settings["query"] != self.settings["query"] {
-            let query = Options::of("index.query", &next.settings["query"])?;
-            query.texts("default_field")?;
-            query.finish()?;
-        }
-        if next.settings["mapping"] != self.settings["mapping"] {
-            let mapping = Options::of("index.mapping", &next.settings["mapping"])?;
-            for (key, _) in FIELD_DEFAULTS {
-                mapping.flag(key)?;
-            }
-            // These limits protect a cluster's memory. They are ignored, because fixed limits apply here.
-            mapping.ignore(&[
-                "total_fields",
-                "depth",
-                "field_name_length",
-                "nested_fields",
-                "nested_objects",
-            ]);
-            mapping.finish()?;
-        }
-
+        self.validate_settings(next)?;
         let mut is_extended = false;
         for (path, new) in &next.mappings {
             is_extended |=
                 validate_mapping(path, self.mappings.get(path).unwrap_or(&Value::Null), new)?;
         }
         Ok(is_extended)
+    }
+
+    fn validate_settings(&self, next: &Definition) -> Result<(), String> {
+        let is_changed = |name: &str| next.settings[name] != self.settings[name];
+        if is_changed("sort") && !next.settings["sort"].is_null() {
+            return Err(
+                "[index.sort] is not supported; remove it, and give [sort] in each search"
+                    .to_owned(),
+            );
+        }
+        if is_changed("search") {
+            let search = Options::of("index.search", &next.settings["search"])?;
+            // These tune logging, refreshes and threads.
+            search.ignore(&["slowlog", "idle", "concurrent", "concurrent_segment_search"]);
+            search.finish()?;
+        }
+        let similarity = &next.settings["similarity"]["default"];
+        if *similarity != self.settings["similarity"]["default"] {
+            read_bm25("default", similarity)?;
+        }
+        if ["analysis", "max_ngram_diff", "max_shingle_diff"]
+            .into_iter()
+            .any(is_changed)
+        {
+            next.check_analysis_limits()?;
+        }
+        if is_changed("query") {
+            let query = Options::of("index.query", &next.settings["query"])?;
+            query.texts("default_field")?;
+            query.finish()?;
+        }
+        if is_changed("mapping") {
+            let mapping = Options::of("index.mapping", &next.settings["mapping"])?;
+            for (key, _) in FIELD_DEFAULTS {
+                mapping.flag(key)?;
+            }
+            for name in MAPPING_LIMITS {
+                let options = Options::of(name, mapping.value(name))?;
+                options.count("limit")?;
+                options.finish()?;
+            }
+            mapping.finish()?;
+        }
+        Ok(())
     }
 }
 
@@ -113,6 +189,8 @@ fn validate_mapping(path: &str, old: &Value, new: &Value) -> Result<bool, String
             )?;
         }
     }
+
+    validate_options(path, old, new)?;
 
     let mut is_extended = needs_extension(new);
     for (name, subfield) in Options::of("fields", &new["fields"])?.others() {
@@ -137,10 +215,38 @@ fn validate_mapping(path: &str, old: &Value, new: &Value) -> Result<bool, String
                     "dynamic template [{name}] does not support [match_mapping_type] [object]; map the object by name"
                 ));
             }
+            if template["mapping"].to_string().contains("{name}") {
+                return Err(format!(
+                    "dynamic template [{name}] does not support the placeholder {{name}}"
+                ));
+            }
             is_extended |= validate_mapping(name, &Value::Null, &template["mapping"])?;
         }
     }
     Ok(is_extended)
+}
+
+/// Rejects new options that the field would ignore.
+fn validate_options(path: &str, old: &Value, new: &Value) -> Result<(), String> {
+    // A dynamic template may leave the type open.
+    let Some(kind) = new["type"]
+        .as_str()
+        .filter(|kind| *kind != "{dynamic_type}")
+    else {
+        return Ok(());
+    };
+    for (key, kinds) in TYPED {
+        if new[key] != old[key] && !kinds.contains(&kind) {
+            return Err(format!(
+                "field [{path}] of type [{kind}] does not support [{key}]"
+            ));
+        }
+    }
+    if kind != "dense_vector" && new["index_options"] != old["index_options"] {
+        let choices = ["docs", "freqs", "positions", "offsets"].map(|name| (name, ()));
+        Options::of(path, new)?.choice("index_options", &choices)?;
+    }
+    Ok(())
 }
 
 fn needs_extension(mapping: &Value) -> bool {

@@ -107,6 +107,8 @@ pub(crate) enum Deferred {
     Write(ConditionalWrite, String, i64),
     /// A change of the definition, as JSON.
     Define(String),
+    /// The upgrade to data version 29.
+    UpgradeTo29,
 }
 
 /// The version of a deletion, and the document.

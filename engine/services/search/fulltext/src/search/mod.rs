@@ -38,7 +38,7 @@ pub use nested::Position;
 use serde_json::Value;
 pub use sorted::{By, Missing, Sort};
 use std::sync::{Arc, OnceLock};
-pub use stop::while_wanted;
+pub use stop::{check as check_cancelled, while_wanted};
 pub use suggest::{Completion, Similar};
 use term::Statistics;
 pub use top::{Hit, Hits, Page};

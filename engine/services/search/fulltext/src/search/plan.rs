@@ -125,7 +125,13 @@ impl<'a> Planner<'a> {
             Query::All => Plan::All(score),
             Query::Nothing => Plan::Nothing,
             Query::Field(name, test) => match self.view.definition.field(name) {
-                Some(field) => self.test(field, test, boost)?,
+                Some(field) if !field.is_searchable && matches!(test, Test::Exists) => {
+                    Plan::Nothing
+                }
+                Some(field) => {
+                    field.check_searchable()?;
+                    self.test(field, test, boost)?
+                }
                 None => self.view.plan_metadata(name, test, score)?,
             },
             Query::Bool { clauses, minimum } => {

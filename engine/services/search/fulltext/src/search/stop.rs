@@ -10,7 +10,9 @@ pub fn while_wanted<T>(waiting: &Weak<()>, work: impl FnOnce() -> T) -> T {
     WAITING.set(waiting, work)
 }
 
-pub(super) fn check() -> Result<(), Error> {
+/// Fails if the caller of the current search is no longer waiting.
+#[doc(hidden)]
+pub fn check() -> Result<(), Error> {
     match WAITING.is_set() && WAITING.with(Weak::strong_count) == 0 {
         true => Err(
             "the search was cancelled because the caller is no longer waiting"

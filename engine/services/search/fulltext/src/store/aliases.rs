@@ -106,6 +106,7 @@ impl Store {
                 }
             }
         }
+        self.check_droppable(&dropped)?;
         self.change_aliases(changes, &dropped)?;
         self.drop_indexes(&dropped)
     }
@@ -128,14 +129,21 @@ impl Store {
         let mut all: BTreeMap<_, _> = current.collect();
         for (change @ AliasChange { alias, .. }, options) in &changes {
             for name in self.resolve(&change.indexes, Absent::Refused)? {
+                let stream = self.indexes[&name].definition.data_stream();
                 let (aliases, all_options) = all.entry(name).or_default();
-                aliases.retain(|known, _| !fits(alias, known));
+                aliases.retain(|known, _| !fits(alias, known) || Some(known.as_str()) == stream);
                 all_options.retain(|known, _| !fits(alias, known));
                 if !change.adds {
                     continue;
                 }
 
                 check_name(alias)?;
+                if stream.is_some() || self.is_data_stream(alias) {
+                    return Err(format!(
+                        "cannot create alias [{alias}]: a data stream cannot have aliases, or share its name with one"
+                    )
+                    .into());
+                }
                 if self.indexes.contains_key(alias) && !dropped.contains(alias) {
                     return Err(ErrorKind::Exists.because(format!(
                         "cannot create alias [{alias}]: an index with that name exists"

@@ -1,6 +1,7 @@
 //! All indexes of a node.
 
 mod aliases;
+mod data_streams;
 mod names;
 mod parts;
 mod quarantine;
@@ -77,6 +78,8 @@ pub struct Store {
     indexes: BTreeMap<String, Index>,
     common: Common,
     later: Later,
+    /// Whether [`ExtendedCommand::UpgradeTo29`] has been applied.
+    is_version_29: bool,
     /// Whether a corrupt file quarantines its index instead of failing the store.
     quarantines: bool,
 }
@@ -187,6 +190,7 @@ impl Store {
                     }
                 }
                 ExtendedCommand::Upgrade => store.upgrade(),
+                ExtendedCommand::UpgradeTo29 => store.upgrade_to_29(),
                 _ if !store.later.is_upgraded => {
                     return Err("the store has not been upgraded".to_owned().into());
                 }
@@ -219,6 +223,15 @@ impl Store {
                 ExtendedCommand::DeleteTemplates(kind, pattern) => {
                     store.delete_templates(*kind, pattern)?
                 }
+                ExtendedCommand::CreateDataStream(name) => store.create_data_stream(name)?,
+                ExtendedCommand::RollOverDataStream(name, index) => {
+                    store.roll_over_data_stream(name, index)?
+                }
+                ExtendedCommand::DeleteDataStreams(patterns) => {
+                    store.delete_data_streams(patterns);
+                    // Saving frees the files of their indexes.
+                    store.save(disk)?;
+                }
             }
             Ok(done)
         })
@@ -234,6 +247,19 @@ impl Store {
     /// Returns whether [`ExtendedCommand::Upgrade`] has been applied.
     pub fn is_upgraded(&self) -> bool {
         self.later.is_upgraded
+    }
+
+    /// Returns whether [`ExtendedCommand::UpgradeTo29`] has been applied.
+    #[doc(hidden)]
+    pub fn is_version_29(&self) -> bool {
+        self.is_version_29
+    }
+
+    fn upgrade_to_29(&mut self) {
+        self.upgrade();
+        if !std::mem::replace(&mut self.is_version_29, true) {
+            self.indexes.values_mut().for_each(Index::upgrade_to_29);
+        }
     }
 
     fn upgrade(&mut self) {
@@ -311,16 +337,29 @@ impl Store {
 
     fn create(&mut self, name: &str, definition: &Value, format: Format) -> Result<(), Error> {
         self.check_new_name(name)?;
+        if let Some((template, _)) = self.data_stream_template(name) {
+            return Err(format!(
+                "cannot create index [{name}]: it matches template [{template}], which creates data streams; use [_data_stream]"
+            )
+            .into());
+        }
+        let composed = self.with_templates(name, definition)?;
+        self.add_index(name, &composed, format)
+    }
+
+    /// Adds an index from a definition that includes its templates.
+    fn add_index(&mut self, name: &str, composed: &Value, format: Format) -> Result<(), Error> {
         if self.indexes.len() == MAX_INDEXES {
             return Err(format!("too many indexes: the limit is {MAX_INDEXES}").into());
         }
-        let edition = if self.is_upgraded() {
+        let edition = if self.is_version_29 {
             Edition::Current
+        } else if self.is_upgraded() {
+            Edition::Version22
         } else {
             Edition::Original
         };
-        let composed = self.with_templates(name, definition)?;
-        let options = Options::of("index definition", &composed)?;
+        let options = Options::of("index definition", composed)?;
         let definition = Definition::empty(edition).changed_in(
             format,
             options.value("settings"),
@@ -367,12 +406,17 @@ impl Store {
         names
             .iter()
             .try_for_each(|name| self.index(name).map(drop))?;
+        self.check_droppable(names)?;
+        self.remove_indexes(names);
+        Ok(())
+    }
+
+    fn remove_indexes(&mut self, names: &[String]) {
         for index in names.iter().filter_map(|name| self.indexes.remove(name)) {
             index
                 .files()
                 .for_each(|(file, _)| self.segments.forget(file));
         }
-        Ok(())
     }
 
     /// Writes a document, and indexes the buffers if they are full. Analysis can make a command's documents hundreds of
@@ -403,7 +447,9 @@ impl Store {
     ) -> Result<(String, String, Cow<'a, ConditionalWrite>), Error> {
         let write = &conditional.write;
         let behind_alias = self.behind_alias(&write.index)?;
-        if conditional.requires_alias && behind_alias.is_none() {
+        if conditional.requires_alias
+            && (behind_alias.is_none() || self.is_data_stream(&write.index))
+        {
             let message = format!(
                 "no such index [{0}] and [require_alias] request flag is [true] and [{0}] is not an alias",
                 write.index
@@ -414,7 +460,10 @@ impl Store {
             });
         }
 
-        let name = behind_alias.unwrap_or_else(|| write.index.clone());
+        let backing_index = self.route_to_data_stream(write, behind_alias.as_deref())?;
+        let name = backing_index
+            .or(behind_alias)
+            .unwrap_or_else(|| write.index.clone());
         let needs_index = conditional.external_version.is_some()
             || !matches!(write.action, Action::Delete | Action::Update(_, None));
         if needs_index && !self.indexes.contains_key(&name) {

@@ -71,7 +71,10 @@ impl Store {
             .map(|name| if name == "_all" { "*" } else { name })
         {
             if let Some(excluded) = name.strip_prefix('-') {
-                found.retain(|index| !fits(excluded, index));
+                found.retain(|index| {
+                    let stream = self.indexes[*index].definition.data_stream();
+                    !fits(excluded, index) && !stream.is_some_and(|stream| fits(excluded, stream))
+                });
             }
             let heads = self.indexes.values().map(|index| &index.head);
             let mut heads = heads

@@ -7,7 +7,7 @@ use super::{Store, parse};
 use crate::{
     ConditionalWrite, Error, ErrorKind, Written,
     definition::Format,
-    index::{Deferred, Quarantine},
+    index::{Deferred, Index, Quarantine},
     reading,
 };
 use holdfast_host::Disk;
@@ -26,6 +26,16 @@ impl Quarantine {
             error,
             unopened: Vec::new(),
             deferred: Vec::new(),
+        }
+    }
+}
+
+impl Index {
+    /// Enables the options of data version 29, after the writes that were deferred under the earlier rules.
+    pub(super) fn upgrade_to_29(&mut self) {
+        match &mut self.quarantine {
+            Some(quarantine) => quarantine.deferred.push(Deferred::UpgradeTo29),
+            None => self.define(self.definition.upgraded_to_29()),
         }
     }
 }
@@ -90,6 +100,7 @@ impl Store {
                 Deferred::Define(change) => {
                     drop(self.define(name, &parse(&change)?, Format::Original))
                 }
+                Deferred::UpgradeTo29 => self.index(name)?.upgrade_to_29(),
             }
         }
         Ok(())

@@ -18,6 +18,8 @@ use std::{collections::BTreeMap, hash::Hasher};
 const FORMAT: &[u8] = b"HFTEXT1";
 /// The note of a state that is followed by [`Later`], and a [`LaterIndex`] for each index.
 const LATER_FORMAT: &[u8] = b"HFTEXT2";
+/// The note of a state with the same layout, after the upgrade to data version 29.
+const VERSION_29_FORMAT: &[u8] = b"HFTEXT3";
 
 /// The state of an index that data version 22 added.
 #[derive(Default, Serialize, Deserialize)]
@@ -118,6 +120,7 @@ impl Store {
             indexes: BTreeMap::new(),
             common: Common::default(),
             later: Later::default(),
+            is_version_29: false,
             quarantines: false,
         })
     }
@@ -149,10 +152,13 @@ impl Store {
             postcard::take_from_bytes(&bytes).map_err(|_| unreadable())?;
         let (later, later_indexes): (Later, Vec<LaterIndex>) = match &version.note[..] {
             FORMAT => Default::default(),
-            LATER_FORMAT => postcard::from_bytes(rest).map_err(|_| unreadable())?,
+            LATER_FORMAT | VERSION_29_FORMAT => {
+                postcard::from_bytes(rest).map_err(|_| unreadable())?
+            }
             _ => return Err(unreadable().into()),
         };
         (self.common, self.later) = (common, later);
+        self.is_version_29 = version.note == VERSION_29_FORMAT;
 
         let mut later_indexes = later_indexes.into_iter();
         for saved in indexes {
@@ -215,7 +221,11 @@ impl Store {
         let mut format = FORMAT;
         if self.is_upgraded() || later.iter().any(|index| !index.deferred.is_empty()) {
             state.extend(encode(&(&self.later, later)));
-            format = LATER_FORMAT;
+            format = if self.is_version_29 {
+                VERSION_29_FORMAT
+            } else {
+                LATER_FORMAT
+            };
         }
 
         let mut writer = self.segments.create(disk)?;

@@ -22,6 +22,10 @@ fn names<'a>(template: &'a Value, key: &str) -> impl Iterator<Item = &'a str> {
     listed(&template[key]).iter().filter_map(Value::as_str)
 }
 
+fn applies(template: &Value, index: &str) -> bool {
+    names(template, "index_patterns").any(|pattern| fits(pattern, index))
+}
+
 /// Merges the mapping of an object into another. A field's mapping is replaced as a whole.
 fn merge_mapping(base: &mut Value, layer: &Value) {
     let is_object = |mapping: &Value| {
@@ -54,7 +58,7 @@ fn merge_mapping(base: &mut Value, layer: &Value) {
 }
 
 /// Merges definitions. Later ones take precedence.
-fn merge<'a>(layers: impl Iterator<Item = &'a Value>) -> Result<Value, String> {
+pub(super) fn merge<'a>(layers: impl Iterator<Item = &'a Value>) -> Result<Value, String> {
     let mut merged = json!({"settings": {}, "mappings": {}, "aliases": {}});
     for layer in layers {
         change_settings(&mut merged["settings"], &layer["settings"])?;
@@ -99,23 +103,26 @@ impl Store {
         )?)
     }
 
+    /// Returns the index template that applies to a name, with its own name.
+    pub(super) fn index_template(&self, name: &str) -> Option<(&str, Value)> {
+        self.templates(TemplateKind::Index)
+            .filter(|(_, template)| applies(template, name))
+            .max_by_key(|(_, template)| rank(template, "priority"))
+    }
+
     /// Returns the definition of a new index, merged with the templates that match its name.
     pub fn with_templates<'a>(
         &self,
         index: &str,
         definition: &'a Value,
     ) -> Result<Cow<'a, Value>, Error> {
-        let matching = |kind| {
-            let templates = self.templates(kind).map(|(_, template)| template);
-            templates.filter(|template| {
-                names(template, "index_patterns").any(|pattern| fits(pattern, index))
-            })
+        let legacy = self
+            .templates(TemplateKind::Legacy)
+            .map(|(_, template)| template);
+        let mut layers: Vec<Value> = match self.index_template(index) {
+            Some((_, template)) => vec![self.composed(&template)?],
+            None => legacy.filter(|template| applies(template, index)).collect(),
         };
-        let mut layers: Vec<Value> =
-            match matching(TemplateKind::Index).max_by_key(|template| rank(template, "priority")) {
-                Some(template) => vec![self.composed(&template)?],
-                None => matching(TemplateKind::Legacy).collect(),
-            };
         if layers.is_empty() {
             return Ok(Cow::Borrowed(definition));
         }
@@ -203,6 +210,9 @@ impl Store {
                 )
                 .into());
             }
+        }
+        if kind == TemplateKind::Index {
+            self.check_templates_unused(pattern)?;
         }
         let deleted = self
             .later

@@ -1,7 +1,10 @@
 //! Metric aggregations.
 
 use super::{Aggregation, Source};
-use holdfast_fulltext::{Error, Key, options::Options};
+use holdfast_fulltext::{
+    Error, Key,
+    options::{Options, text_of},
+};
 use serde_json::{Value, json};
 
 /// Sums using Kahan summation.
@@ -112,9 +115,10 @@ impl Aggregation<'_> {
     fn percentiles(&self, source: &Source<'_>, mut numbers: Vec<f64>) -> Result<Value, Error> {
         let is_ranks = self.kind == "percentile_ranks";
         let read = |point: &Value| {
-            point
-                .as_f64()
-                .filter(|point| is_ranks || (0.0..=100.0).contains(point))
+            text_of(point)?
+                .parse::<f64>()
+                .ok()
+                .filter(|point| is_ranks && point.is_finite() || (0.0..=100.0).contains(point))
         };
         let (name, expected) = if is_ranks {
             ("values", "a list of numbers")

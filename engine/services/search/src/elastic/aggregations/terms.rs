@@ -83,7 +83,7 @@ impl Aggregation<'_> {
             (
                 Order::read(&self.options)?.or_by_count(),
                 self.size()?,
-                self.options.count("min_doc_count")?.unwrap_or(1) as u64..=u64::MAX,
+                self.min_doc_count()?..=u64::MAX,
             )
         };
 
@@ -157,6 +157,13 @@ impl Aggregation<'_> {
         Ok((counted, total))
     }
 
+    /// Returns the lowest count of a bucket. The one shard has all documents, so its minimum applies to the same count.
+    fn min_doc_count(&self) -> Result<u64, Error> {
+        let overall = self.options.count("min_doc_count")?.unwrap_or(1);
+        let in_shard = self.options.count("shard_min_doc_count")?.unwrap_or(0);
+        Ok(overall.max(in_shard) as u64)
+    }
+
     fn size(&self) -> Result<usize, String> {
         Ok(self.options.count("size")?.unwrap_or(10))
     }
@@ -164,12 +171,8 @@ impl Aggregation<'_> {
     /// Returns the response for the top buckets. `total` is the sum of the counts of all eligible ones.
     fn with_error_bounds(&self, mut buckets: Vec<Value>, total: u64) -> Result<Value, Error> {
         // Ignored: these trade accuracy for memory, but counts are exact here.
-        self.options.ignore(&[
-            "shard_size",
-            "shard_min_doc_count",
-            "execution_hint",
-            "collect_mode",
-        ]);
+        self.options
+            .ignore(&["shard_size", "execution_hint", "collect_mode"]);
         if self.options.flag("show_term_doc_count_error")? == Some(true) {
             buckets
                 .iter_mut()
@@ -257,7 +260,7 @@ impl Aggregation<'_> {
         }
 
         let mut groups = self.combinations(&sources, self.documents)?;
-        let minimum = self.options.count("min_doc_count")?.unwrap_or(1) as u64;
+        let minimum = self.min_doc_count()?;
         if minimum == 0 {
             let all = self
                 .combinations(&sources, &self.everything()?)?
