@@ -17,8 +17,8 @@ const EVERYWHERE: &str =
 const VISIBILITY: &str = "refresh realtime wait_for_active_shards";
 /// There is one shard, and all its replicas return identical results.
 const SHARD_CHOICE: &str = "routing preference";
-/// These tune caches and the collection of results from many shards.
-const EXECUTION: &str = "request_cache search_type=query_then_fetch search_type=dfs_query_then_fetch allow_partial_search_results \
+/// These tune caches and the collection of results from many shards. No index is throttled.
+const EXECUTION: &str = "ignore_throttled request_cache search_type=query_then_fetch search_type=dfs_query_then_fetch allow_partial_search_results \
     batched_reduce_size max_concurrent_searches max_concurrent_shard_requests ccs_minimize_roundtrips";
 /// These throttle or slice a by-query operation.
 const PACING: &str = "slices scroll scroll_size requests_per_second";

@@ -10,7 +10,11 @@ use holdfast_api::{
     percent_decode,
     table::Call,
 };
-use holdfast_fulltext::{Absent, Error, IndexInfo, options::Options, source::check_unique_names};
+use holdfast_fulltext::{
+    Absent, Error, IndexInfo,
+    options::Options,
+    source::{check_unique_names, members},
+};
 use holdfast_host::Moment;
 use http::header::CONTENT_ENCODING;
 use serde_json::{Map, Value, json};
@@ -125,6 +129,25 @@ pub(super) fn object(text: &str) -> Result<Value, String> {
     let members = members.map_err(|error| format!("the body is not a JSON object: {error}"))?;
     check_unique_names(text)?;
     Ok(members.into())
+}
+
+/// Parses the body of a search. A `sort` object with several fields becomes a list, because parsed objects lose their order.
+pub(super) fn search_body(text: &str) -> Result<Value, String> {
+    let mut body = object(text)?;
+    if body["sort"]
+        .as_object()
+        .is_none_or(|levels| levels.len() < 2)
+    {
+        return Ok(body);
+    }
+    if let Some((_, sort)) = members(text)?.into_iter().find(|(name, _)| name == "sort") {
+        let levels = members(sort)?.into_iter();
+        let levels: Value = levels
+            .map(|(name, _)| json!({&*name: body["sort"][&*name]}))
+            .collect();
+        body["sort"] = levels;
+    }
+    Ok(body)
 }
 
 /// Rejects a value of `expand_wildcards` that would exclude open indexes, which are the only ones that can be searched.
@@ -331,13 +354,16 @@ impl<'a> Request<'a> {
 
     /// Returns the body, with these parameters added as members.
     pub fn json_with(&self, names: &[&'static str]) -> Result<Value, String> {
-        let mut body = self.json()?;
+        Ok(self.with_parameters(self.json()?, names))
+    }
+
+    fn with_parameters(&self, mut body: Value, names: &[&'static str]) -> Value {
         for name in names {
             if let Some(value) = self.parameter(name) {
                 body[name] = if value.is_empty() { "true" } else { value }.into();
             }
         }
-        Ok(body)
+        body
     }
 
     /// Returns those of these parameters that are present, as an object.
@@ -397,7 +423,7 @@ impl<'a> Request<'a> {
 
     /// Returns the body of a search, merged with the URL parameters.
     pub fn search(&self) -> Result<Value, String> {
-        let mut body = self.json_with(&IN_BODY)?;
+        let mut body = self.with_parameters(search_body(self.body())?, &IN_BODY);
         for name in ["sort", "stored_fields", "docvalue_fields"] {
             if self.parameter(name).is_some() {
                 body[name] = self.list(name).into();

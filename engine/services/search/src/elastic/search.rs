@@ -6,7 +6,7 @@ use super::{
     hits::{Scope, Wanted},
     lookups, query, ranking,
     reply::{Object, SHARDS},
-    request::{check_expansion, object},
+    request::{check_expansion, object, search_body},
     suggest,
 };
 use crate::{budget::Budget, handle::SearchError};
@@ -468,7 +468,7 @@ pub(super) async fn many(request: &Request<'_>) -> Answer {
     }
     for [header, body] in pairs {
         let target = Target::of_header(request, header)?;
-        let answer = once(request, &target, object(body)?).await;
+        let answer = once(request, &target, search_body(body)?).await;
         let answer = answer.map_or_else(
             |rejection| Object::default().failing(&rejection),
             |answer| answer.with("status", 200),

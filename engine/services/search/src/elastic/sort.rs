@@ -6,7 +6,7 @@
 use super::{
     hits::Scope,
     query,
-    script::{Columns, Script},
+    script::{Columns, KeyType, Script},
 };
 use holdfast_fulltext::{
     Address, By, Clause, Encoding, Error, Field, Hit, Hits, Key, Kind, Matching, Missing, Page,
@@ -34,7 +34,7 @@ enum Source {
     Field(String),
     /// The distance from the points of a field to the given ones, in units of this many metres.
     Distance(String, Vec<Point>, f64),
-    Script(Script),
+    Script(Script, Option<KeyType>),
 }
 
 /// One key of a sort.
@@ -127,8 +127,9 @@ impl<'a> Level<'a> {
                 });
             }
             "_script" => {
-                options.choice("type", &[("number", ()), ("string", ())])?;
-                Source::Script(Script::read(options.value("script"))?)
+                let types = [("number", KeyType::Real), ("string", KeyType::Text)];
+                let kind = options.choice("type", &types)?;
+                Source::Script(Script::read(options.value("script"))?, kind)
             }
             _ => {
                 level.field = scope.search.groupable(name)?;
@@ -242,7 +243,7 @@ impl<'a> Level<'a> {
                 (key, _, _, Source::Score) => key
                     .number()
                     .map_or(key, |score| Key::Real((score as f32).into())),
-                (key, _, _, Source::Distance(..) | Source::Script(_)) => {
+                (key, _, _, Source::Distance(..) | Source::Script(..)) => {
                     key.number().map_or(key, Key::Real)
                 }
                 (key, ..) => key,
@@ -296,18 +297,20 @@ impl<'a> Level<'a> {
                     })
                     .collect()
             }
-            Source::Script(script) => {
+            Source::Script(script, kind) => {
                 let columns = Columns::read(search, script, &documents)?;
                 let score = |address| {
                     matches
                         .get(matches.partition_point(|(other, _)| *other < address))
                         .map_or(0.0, |(_, score)| *score)
                 };
-                let key = |value: Value| value.as_f64().map_or(key_of(&value), Key::Real);
                 documents
                     .iter()
                     .map(|address| {
-                        Ok((*address, key(columns.evaluate(*address, score(*address))?)))
+                        Ok((
+                            *address,
+                            columns.sort_key(*address, score(*address), *kind)?,
+                        ))
                     })
                     .collect::<Result<_, Error>>()?
             }

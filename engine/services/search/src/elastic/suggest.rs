@@ -163,28 +163,44 @@ impl Suggester<'_> {
         Ok(entries)
     }
 
+    /// Returns the `min_word_length` and the `prefix_length` that restrict the corrections of a phrase. There is no language
+    /// model, so the options that would tune one are rejected.
+    fn generator(&self) -> Result<(usize, usize), Error> {
+        self.options.choice("gram_size", &[("1", ())])?;
+        let generator = match self.options.list("direct_generator") {
+            [] => return Ok((0, 0)),
+            [generator] => Options::of("direct_generator", generator)?,
+            _ => {
+                return Err(self
+                    .options
+                    .wrong("direct_generator", "one generator")
+                    .into());
+            }
+        };
+        if generator.text("field")? != self.options.text("field")? {
+            return Err(generator
+                .wrong("field", "the field of the suggester")
+                .into());
+        }
+        generator.choice("suggest_mode", &[("missing", ())])?;
+        generator.choice("max_edits", &[("2", ())])?;
+        // Only the best candidate for each word is used.
+        generator.count("size")?;
+        let min_length = generator.count("min_word_length")?.unwrap_or(4);
+        let prefix_length = generator.count("prefix_length")?.unwrap_or(1);
+        generator.finish()?;
+        Ok((min_length, prefix_length))
+    }
+
     /// Corrects each word that does not occur in the field.
     fn phrase(&self) -> Result<Vec<Value>, Error> {
-        // Ignored: these tune a language model, and there is none.
-        self.options.ignore(&[
-            "gram_size",
-            "confidence",
-            "real_word_error_likelihood",
-            "smoothing",
-        ]);
-        for generator in self.options.list("direct_generator") {
-            let generator = Options::of("direct_generator", generator)?;
-            // Ignored: these select candidates for that model.
-            generator.ignore(&[
-                "field",
-                "suggest_mode",
-                "size",
-                "min_word_length",
-                "prefix_length",
-                "max_edits",
-            ]);
-            generator.finish()?;
-        }
+        let (min_length, prefix_length) = self.generator()?;
+        let prefix = |word: &str| {
+            word.to_lowercase()
+                .chars()
+                .take(prefix_length)
+                .collect::<String>()
+        };
         let max_errors = match self.options.number("max_errors")? {
             Some(share @ ..1.0) => (share * self.text.split_whitespace().count() as f64)
                 .round()
@@ -201,7 +217,10 @@ impl Suggester<'_> {
         let mut options = Vec::new();
         for (view, field) in &self.fields {
             let (mut text, mut marked) = (self.text.clone(), self.text.clone());
-            let mut corrections = view.corrections(&[field], &self.text, &|_| true)?;
+            let mut corrections = view.corrections(&[field], &self.text, &|word| {
+                word.chars().count() >= min_length
+            })?;
+            corrections.retain(|(bytes, word)| prefix(&self.text[bytes.clone()]) == prefix(word));
             corrections.truncate(max_errors);
             for (bytes, word) in corrections.iter().rev() {
                 text.replace_range(bytes.clone(), word);

@@ -4,7 +4,7 @@ use super::{
     Answer, Reply, Request,
     indexes::{acknowledged, print_settings},
     mustache,
-    request::object,
+    request::search_body,
     search,
 };
 use crate::{define::validate_new, handle::SearchError, upgrade::Level};
@@ -256,7 +256,7 @@ async fn rendered(request: &Request<'_>) -> Result<Value, SearchError> {
     };
     request
         .reach
-        .search(move || Ok(object(&mustache::render(&source, &parameters)?)?))
+        .search(move || Ok(search_body(&mustache::render(&source, &parameters)?)?))
         .await
 }
 

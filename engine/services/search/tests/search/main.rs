@@ -9,6 +9,7 @@ mod applications;
 mod clients;
 mod cluster;
 mod commands;
+mod dashboards;
 mod files;
 mod lucene;
 mod memory;
@@ -16,6 +17,7 @@ mod odd_input;
 mod opensearch;
 mod options;
 mod round_trip;
+mod scripts;
 
 use holdfast_fixtures::Engine;
 use proptest::{

@@ -82,7 +82,7 @@ fn odd_requests_are_answered_or_refused() {
 #[test]
 fn random_scripts_and_templates_are_answered_or_rejected() {
     const SCRIPT: &str = "doc['n'].value doc['k'] params.p params ctx . ( ) [ ] ? : ; , 'é 0 -1 9223372036854775807 1e308 / % * - ! == && = += ++ if { } \
-        def x return null .size() .substring( .get( Math.abs( (int) 'é日'";
+        def x for while in -> ?. new ArrayList .removeIf( return null .size() .substring( .get( Math.abs( (int) 'é日'";
     const TEMPLATE: &str = r#"{{ }} {{{ }}} {{#p}} {{/p}} {{^p}} {{.}} {{p.0}} {{#toJson}}p{{/toJson}} {{#join}} {{/join}} {{= é " 1 , [ ]"#;
     let Some(node) = Engine::start("search-scripts") else {
         return;

@@ -75,6 +75,16 @@ format PUT t/_mapping {"properties": {"d": {"type": "date", "format": "MM/dd/yyy
 ignore_malformed PUT t/_settings {"index.mapping.ignore_malformed": true}
 source PUT u {"settings": {"index.mapping.source.mode": "synthetic"}}
 copy_to PUT u {"mappings": {"properties": {"f": {"type": "text", "fields": {"g": {"type": "text", "copy_to": "h"}}}}}}
+index.sort PUT u {"settings": {"sort.field": "f"}}
+default_pipeline PUT u {"settings": {"search.default_pipeline": "p"}}
+type PUT u {"settings": {"similarity.default.type": "boolean"}}
+similarity PUT t/_settings {"similarity.default": {"type": "BM25", "b": 0}}
+ignore_above PUT u {"mappings": {"properties": {"f": {"type": "text", "ignore_above": 5}}}}
+index_options PUT u {"mappings": {"properties": {"f": {"type": "text", "index_options": "none"}}}}
+{name} PUT u {"mappings": {"dynamic_templates": [{"a": {"mapping": {"copy_to": "{name}_copy"}}}]}}
+max_ngram_diff PUT u {"settings": {"max_ngram_diff": 2, "analysis": {"filter": {"g": {"type": "ngram", "max_gram": 4}}, "analyzer": {"g": {"tokenizer": "standard", "filter": "g"}}}}}
+total_fields PUT u {"settings": {"mapping.total_fields.limit": 1}, "mappings": {"properties": {"a.b": {"type": "long"}}}}
+fvh POST t/_search {"highlight": {"type": "fvh", "fields": {"f": {}}}}
 size GET t/_count?size=1 {}
 aggregations POST t/_search {"aggs": {}, "aggregations": {"a": {"max": {"field": "f"}}}}
 _seq_no POST t/_search {"aggs": {"a": {"max": {"field": "_seq_no"}}}}
@@ -277,5 +287,101 @@ fn mapping_and_write_options_have_their_effect_also_after_a_restart() {
         elastic(&node, "DELETE", "spare", "");
         node.restart();
         node.out(&["search", "list"]);
+    }
+}
+
+/// Each line has a limit, a document that reaches its value of 2, and one that exceeds it.
+const LIMITS: &str = r#"
+total_fields {"a":1} {"b":1}
+depth {"a":{"b":1}} {"a":{"c":{"d":1}}}
+field_name_length {"ab":1} {"abc":1}
+nested_objects {"n":[{},{}]} {"n":[{},{},{}]}
+"#;
+
+#[test]
+fn the_limits_of_an_index_reject_documents_until_they_are_raised() {
+    let Some(node) = Engine::start("search-limits") else {
+        return;
+    };
+    for line in LIMITS.trim().lines() {
+        let [name, within, beyond] = line.split(' ').collect::<Vec<_>>()[..] else {
+            panic!("{line} has too few parts");
+        };
+        let setting = format!("index.mapping.{name}.limit");
+        let mappings = json!({"properties": {"n": {"type": "nested"}}});
+        elastic(
+            &node,
+            "PUT",
+            name,
+            json!({"settings": {&setting: 2}, "mappings": mappings}),
+        );
+        elastic(&node, "POST", &format!("{name}/_doc"), within);
+        let (status, response) = call(
+            &node,
+            "POST",
+            &format!("/elasticsearch/{name}/_doc"),
+            beyond,
+        );
+        assert!(
+            status == 400 && text(&response["error"]["reason"]).contains(&setting),
+            "{line}: {response}"
+        );
+
+        elastic(
+            &node,
+            "PUT",
+            &format!("{name}/_settings"),
+            json!({setting: 3}),
+        );
+        elastic(&node, "POST", &format!("{name}/_doc"), beyond);
+    }
+}
+
+const SEARCHED: &str = r#"
+[12] t {"match": {"f": "tea"}}
+[21] t {"match": {"own": "tea"}}
+[2] t {"match": {"f": "how"}}
+[] t {"query_string": {"query": "secret"}}
+[] t {"simple_query_string": {"query": "7"}}
+[] t {"exists": {"field": "hidden"}}
+[1] t {"multi_match": {"query": "listed"}}
+"#;
+
+#[test]
+fn the_default_similarity_and_unindexed_fields_have_their_effect() {
+    let Some(node) = Engine::start("search-unindexed") else {
+        return;
+    };
+    let properties = json!({
+        "f": {"type": "text", "analyzer": "english", "copy_to": "own"},
+        "own": {"type": "text", "similarity": "BM25"},
+        "column": {"type": "keyword", "index": false},
+        "hidden": {"type": "keyword", "index": false, "doc_values": false},
+        "n": {"type": "long", "index": false, "doc_values": false},
+    });
+    let settings = json!({"similarity.default": {"type": "BM25", "b": 0}});
+    let first = json!({"f": "tea tea one two three four five six seven eight nine ten", "column": "listed", "hidden": "secret", "n": 7});
+    create(
+        &node,
+        "t",
+        json!({"settings": settings, "mappings": {"properties": properties}}),
+        json!([first, {"f": "how tea"}]),
+    );
+
+    check_hits(&node, SEARCHED);
+    assert_eq!(
+        elastic(&node, "GET", "t/_search?q=column:listed", "")["hits"]["max_score"],
+        1.0
+    );
+    for query in [
+        json!({"term": {"hidden": "secret"}}),
+        json!({"range": {"n": {"gt": 0}}}),
+    ] {
+        let search = json!({"query": query}).to_string();
+        assert_eq!(
+            call(&node, "POST", "/elasticsearch/t/_search", &search).0,
+            400,
+            "{query}"
+        );
     }
 }

@@ -100,6 +100,8 @@ pub struct Field {
     pub(crate) is_indexed: bool,
     /// False if the mapping disables both `index` and `doc_values`, or `index` for text. Only queries depend on it.
     pub(crate) is_searchable: bool,
+    /// False if the mapping disables `index`. Matches then have a constant score.
+    pub(crate) is_scored: bool,
     /// Keywords longer than this are not indexed.
     pub(super) ignore_above: usize,
     pub(super) ignores_malformed: bool,
@@ -180,6 +182,7 @@ impl Field {
             is_indexed: options.flag("index")? != Some(false) || kind != Kind::Text,
             is_searchable: options.flag("index")? != Some(false)
                 || kind != Kind::Text && !is_disabled("doc_values"),
+            is_scored: !is_disabled("index"),
             ignore_above: options.count("ignore_above")?.unwrap_or(usize::MAX),
             ignores_malformed: options.flag("ignore_malformed")?.unwrap_or(false),
             coerces: options.flag("coerce")?.unwrap_or(true),

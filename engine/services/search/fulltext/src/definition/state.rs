@@ -172,3 +172,69 @@ impl Definition {
         Some(json!({"bool": {"should": filters, "minimum_should_match": 1}}))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{Definition, Edition};
+    use serde_json::{Value, json};
+
+    fn restored(definition: &Definition) -> Definition {
+        let order: Vec<String> = definition
+            .fields
+            .iter()
+            .map(|field| field.name.clone())
+            .collect();
+        Definition::restore(definition.saved_settings(), &definition.mappings(), &order)
+            .expect("it loads")
+    }
+
+    #[test]
+    fn an_index_keeps_the_analysis_and_similarity_of_its_data_version() {
+        let settings = json!({"similarity.default": {"type": "BM25", "b": 0}});
+        let mappings = json!({"properties": {"f": {"type": "text", "analyzer": "english"}}});
+        assert!(Definition::new_needs_version_29(&settings, &Value::Null));
+        assert!(Definition::new_needs_version_29(&Value::Null, &mappings));
+        assert!(!Definition::new_needs_version_29(
+            &Value::Null,
+            &json!({"properties": {"f": {"type": "text"}}})
+        ));
+
+        for (edition, terms, b) in [(Edition::Version22, 1, 0.75), (Edition::Current, 2, 0.0)] {
+            let created = Definition::empty(edition)
+                .changed(&settings, &mappings)
+                .expect("it is valid");
+            let definition = restored(&created.upgraded_to_29());
+            let field = definition.known("f").expect("it is mapped");
+            assert_eq!(field.analyzer.tokens("how the tea").iter().count(), terms);
+            assert_eq!(field.bm25, (1.2, b));
+            assert!(!definition.has_old_analysis());
+        }
+    }
+
+    #[test]
+    fn limits_and_optional_date_sections_start_with_the_upgrade() {
+        let limit = json!({"mapping.total_fields.limit": 1});
+        let field = |name: &str| json!({"properties": {name: {"type": "long"}}});
+        let date = json!({"properties": {"a": {"type": "date", "format": "yyyy[-MM]"}}});
+        let empty = Definition::empty(Edition::Version22)
+            .changed(&Value::Null, &Value::Null)
+            .expect("it is valid");
+        assert!(empty.changed(&Value::Null, &date).is_err());
+        assert!(empty.needs_version_29(&Value::Null, &date));
+        assert!(empty.needs_version_29(&limit, &Value::Null));
+        assert!(!empty.needs_version_29(&Value::Null, &field("a")));
+
+        let full = empty.changed(&limit, &field("a")).expect("it is valid");
+        let over = full
+            .changed(&Value::Null, &field("b"))
+            .expect("the limit is not enforced yet");
+        assert_eq!(
+            over.saved_settings()["saved_state"],
+            json!({"edition": "current", "is_closed": false, "aliases": {}})
+        );
+
+        let upgraded = restored(&over.upgraded_to_29());
+        assert!(upgraded.changed(&Value::Null, &field("b")).is_ok());
+        assert!(upgraded.changed(&Value::Null, &field("c")).is_err());
+    }
+}

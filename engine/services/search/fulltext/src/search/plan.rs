@@ -128,10 +128,11 @@ impl<'a> Planner<'a> {
                 Some(field) if !field.is_searchable && matches!(test, Test::Exists) => {
                     Plan::Nothing
                 }
-                Some(field) => {
+                Some(field) if !field.is_scored => {
                     field.check_searchable()?;
-                    self.test(field, test, boost)?
+                    Plan::Constant(Box::new(self.test(field, test, None)?), score)
                 }
+                Some(field) => self.test(field, test, boost)?,
                 None => self.view.plan_metadata(name, test, score)?,
             },
             Query::Bool { clauses, minimum } => {

@@ -77,7 +77,15 @@ impl Aggregation<'_> {
         match self.kind {
             "global" => self.bucket(&self.everything()?),
             "missing" => {
-                let query = json!({"bool": {"must_not": {"exists": {"field": self.options.required("field")?}}}});
+                let name = self.options.required("field")?;
+                for field in search
+                    .0
+                    .iter()
+                    .filter_map(|view| view.definition.field(&name))
+                {
+                    field.check_searchable()?;
+                }
+                let query = json!({"bool": {"must_not": {"exists": {"field": name}}}});
                 // With a substitute, no document lacks a value.
                 self.bucket(&if self.options.get("missing").is_some() {
                     Vec::new()

@@ -31,6 +31,12 @@ impl Aggregation<'_> {
             return Ok(json!({"value": source.counts(self.documents)?.len()}));
         }
         if self.kind == "value_count"
+            && let Some(values) = source.scripted(self.documents)?
+        {
+            let present = values.iter().filter(|(_, key)| *key != Key::Missing);
+            return Ok(json!({"value": present.count()}));
+        }
+        if self.kind == "value_count"
             && source
                 .field
                 .as_ref()

@@ -309,10 +309,7 @@ impl Pipeline<'_> {
             };
             let [start, end] = [shift - window as isize, shift]
                 .map(|offset| place.saturating_add_signed(offset).min(present.len()));
-            let mut run = script.begin();
-            run.variables
-                .insert("values".to_owned(), present[start..end].into());
-            Ok(Some(run.result()?.as_f64()))
+            Ok(Some(script.of_window(&present[start..end])?.as_f64()))
         };
         numbers.iter().map(result).collect()
     }

@@ -1,6 +1,13 @@
-//! The field that an aggregation reads.
+//! The field or the script that an aggregation reads.
 
-use crate::elastic::{fields::key_text, hits::Scope, query, sort::key_json};
+use super::add_once;
+use crate::elastic::{
+    fields::key_text,
+    hits::Scope,
+    query,
+    script::{Columns, KeyType, Script},
+    sort::key_json,
+};
 use holdfast_fulltext::{
     Address, Context, Definition, Encoding, Error, Field, Key, Kind, date::Rounding,
     options::Options,
@@ -16,6 +23,47 @@ pub(super) struct Source<'a> {
     pub context: Context,
     /// The value used for documents that have none.
     pub missing: Option<Key>,
+    script: Option<Scripted>,
+}
+
+/// The maximum number of values that a script gives in one aggregation, beyond one for each document.
+const MAX_EXTRA_VALUES: usize = 2_000_000;
+/// The aggregations that treat the results of a script as text, unless `value_type` says otherwise.
+const OF_TEXT: [&str; 5] = [
+    "cardinality",
+    "multi_terms",
+    "rare_terms",
+    "terms",
+    "value_count",
+];
+
+struct Scripted {
+    script: Script,
+    /// The field for each of whose values the script runs. Without one, it runs once for each document.
+    input: Option<String>,
+}
+
+/// Returns a field of the type of a script's results.
+fn computed(kind: &str, input: Option<&Field>, value_type: Option<&str>) -> Result<Field, Error> {
+    let type_name = match (input.map(|field| field.kind), value_type) {
+        (Some(Kind::Date), _) => "date",
+        (Some(Kind::Boolean), _) => "boolean",
+        (Some(input), _) if input.is_numeric() => "double",
+        (Some(_), _) => "keyword",
+        (None, Some(name)) => name,
+        (None, None) if OF_TEXT.contains(&kind) => "keyword",
+        (None, None) => "double",
+    };
+    let mut field = declared(type_name)?;
+    if field.encoding() != Encoding::Plain || kind == "ip_range" {
+        return Err(
+            format!("[{kind}] does not support a [script] with values of this type").into(),
+        );
+    }
+    if let Some(input) = input {
+        field.format = input.format.clone();
+    }
+    Ok(field)
 }
 
 /// Returns a field of the type that a request declares for an unmapped field.
@@ -35,19 +83,31 @@ fn declared(value_type: &str) -> Result<Field, String> {
 
 impl<'a> Source<'a> {
     pub fn read(scope: Scope<'a>, kind: &str, options: &Options<'_>) -> Result<Source<'a>, Error> {
-        if options.get("script").is_some() {
-            return Err(format!("[{kind}] does not support [script]").into());
-        }
-        let name = options.required("field")?;
+        let script = options.get("script").map(Script::read).transpose()?;
+        let name = match script {
+            Some(_) => options.text("field")?,
+            None => Some(options.required("field")?),
+        };
         let value_type = options
             .text("value_type")?
             .or(kind.starts_with("date_").then(|| "date".to_owned()));
-        let field = match scope.search.groupable(&name)? {
-            Some(field) => Some(Cow::Borrowed(field)),
-            None => value_type
+        let mapped = name
+            .as_ref()
+            .map(|name| scope.search.groupable(name))
+            .transpose()?
+            .flatten();
+        let field = match (&script, mapped) {
+            (Some(_), _) => Some(Cow::Owned(computed(kind, mapped, value_type.as_deref())?)),
+            (None, Some(field)) => Some(Cow::Borrowed(field)),
+            (None, None) => value_type
                 .map(|name| declared(&name).map(Cow::Owned))
                 .transpose()?,
         };
+        let script = script.map(|script| Scripted {
+            script,
+            input: name.clone(),
+        });
+        let name = name.unwrap_or_else(|| "script".to_owned());
         let context = query::read_context(options, scope.now)?;
         if context.format.is_some()
             && field
@@ -65,6 +125,7 @@ impl<'a> Source<'a> {
             field,
             context,
             missing: None,
+            script,
         };
         Ok(Source {
             missing: options
@@ -75,12 +136,80 @@ impl<'a> Source<'a> {
         })
     }
 
+    /// Returns the values that the script gives for sorted documents, or `None` if there is no script. A document without values
+    /// has `missing`, or else [`Key::Missing`].
+    pub fn scripted(&self, documents: &[Address]) -> Result<Option<Vec<(Address, Key)>>, Error> {
+        let (Some(Scripted { script, input }), Some(output)) = (&self.script, &self.field) else {
+            return Ok(None);
+        };
+        let kind = match output.kind {
+            Kind::Real => KeyType::Real,
+            kind if kind.is_numeric() => KeyType::Whole,
+            _ => KeyType::Text,
+        };
+        let columns = Columns::read(self.scope.search, script, documents)?;
+        let inputs = input
+            .as_ref()
+            .map(|name| self.inputs(name, documents))
+            .transpose()?;
+        let mut inputs = inputs.map(|inputs| inputs.into_iter().peekable());
+
+        let mut values = Vec::with_capacity(documents.len());
+        for &address in documents {
+            let mut keys = Vec::new();
+            match &mut inputs {
+                None => keys = columns.keys(address, None, kind)?,
+                Some(inputs) => {
+                    while let Some((_, input)) = inputs.next_if(|(owner, _)| *owner == address) {
+                        keys.extend(columns.keys(address, Some(&input), kind)?);
+                    }
+                }
+            }
+            if keys.is_empty() {
+                keys.push(self.missing.clone().unwrap_or(Key::Missing));
+            }
+            keys.sort();
+            values.extend(keys.into_iter().map(|key| (address, key)));
+            if values.len() > documents.len() + MAX_EXTRA_VALUES {
+                return Err(format!(
+                    "[script] gives over {MAX_EXTRA_VALUES} more values than there are documents"
+                )
+                .into());
+            }
+        }
+        Ok(Some(values))
+    }
+
+    /// Returns the values of a field as a script sees them in `_value`.
+    fn inputs(&self, name: &str, documents: &[Address]) -> Result<Vec<(Address, Key)>, Error> {
+        let Some(field) = self.scope.search.groupable(name)? else {
+            return Ok(Vec::new());
+        };
+        let mut keys = self.scope.search.keys(name, documents)?;
+        for (_, key) in &mut keys {
+            *key = field
+                .measure(key)
+                .map_or_else(|| Key::Text(key_text(field, key)), Key::Real);
+        }
+        Ok(keys)
+    }
+
     /// Visits the numeric values of sorted documents.
     pub fn numbers(
         &self,
         documents: &[Address],
         mut visit: impl FnMut(Address, f64),
     ) -> Result<(), Error> {
+        if let Some(values) = self.scripted(documents)? {
+            for (address, key) in values.into_iter().filter(|(_, key)| *key != Key::Missing) {
+                visit(
+                    address,
+                    key.number()
+                        .ok_or_else(|| format!("[script] must give numbers, but gave [{key}]"))?,
+                );
+            }
+            return Ok(());
+        }
         let missing = match &self.missing {
             // Without a field, the type of `missing` was unknown when it was parsed.
             Some(Key::Text(text)) if self.field.is_none() => Some(self.number(text)?),
@@ -108,6 +237,13 @@ impl<'a> Source<'a> {
         documents: &[Address],
         wanted: Option<&[Key]>,
     ) -> Result<BTreeMap<Key, Vec<Address>>, Error> {
+        if let Some(values) = self.scripted(documents)? {
+            let mut groups = BTreeMap::new();
+            for (address, key) in values {
+                add_once(groups.entry(key).or_default(), address);
+            }
+            return Ok(groups);
+        }
         let search = self.scope.search;
         if self.name == "_index" {
             let runs = documents.chunk_by(|one, next| one.view() == next.view());
@@ -160,7 +296,10 @@ impl<'a> Source<'a> {
     }
 
     fn counts_by_groups(&self) -> bool {
-        self.name == "_index" || self.missing.is_some() || self.scope.has_weights()
+        self.name == "_index"
+            || self.script.is_some()
+            || self.missing.is_some()
+            || self.scope.has_weights()
     }
 
     /// Returns a key as it appears in a bucket. Dates are in milliseconds.

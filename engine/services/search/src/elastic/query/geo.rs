@@ -2,7 +2,7 @@
 
 use super::Reader;
 use holdfast_fulltext::{
-    Clause, Error,
+    Clause, Error, Field,
     geo::{Point, distance},
     lucene::Query,
     options::Options,
@@ -76,6 +76,9 @@ impl Reader<'_> {
             return Err(format!("failed to find geo_point field [{name}]").into());
         }
 
+        self.definition
+            .field(name)
+            .map_or(Ok(()), Field::check_searchable)?;
         let points = self
             .search()
             .points(name, &self.addresses(&self.definition.exists(name).into())?)?;

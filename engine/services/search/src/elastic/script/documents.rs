@@ -1,15 +1,50 @@
 //! Runs scripts on documents: to compute a value from their fields, or to change their source.
 
-use super::{Run, Script};
-use holdfast_fulltext::{Action, Address, Encoding, Error, Key, Kind, Search, source};
-use serde_json::{Value, json};
+use super::{
+    Outcome, Script, fail,
+    run::Document,
+    value::{Heap, Value},
+};
+use holdfast_fulltext::{
+    Action, Address, Encoding, Error, Field, Key, Kind, Search, check_cancelled, source,
+};
+use serde_json::{Value as Json, json};
+use std::{cell::RefCell, collections::BTreeMap};
+
+/// The type to which an aggregation or a sort converts the results of a script.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::elastic) enum KeyType {
+    Text,
+    Whole,
+    Real,
+}
 
 /// The fields that a script reads, for a set of documents.
 pub(in crate::elastic) struct Columns<'a> {
     search: Search<'a>,
     script: &'a Script,
-    /// The values of each field, sorted by document.
-    values: Vec<Vec<(Address, Value)>>,
+    /// The values of each field that some index has, sorted by document.
+    values: BTreeMap<&'a str, Vec<(Address, Value)>>,
+    /// The heap that all runs use, so that the parameters are converted only once.
+    heap: RefCell<Heap>,
+    params: Value,
+}
+
+/// Returns a key as an item of `doc['field']`.
+fn field_value(field: &Field, key: &Key) -> Value {
+    match (field.kind, field.decode(key)) {
+        (Kind::Boolean, _) => Value::Boolean(*key == Key::Whole(1)),
+        (Kind::Date, _) => field
+            .measure(key)
+            .map_or(Value::Null, |date| Value::Date(date as i64)),
+        (_, Json::String(text)) => text.as_str().into(),
+        (Kind::Real, number) => number.as_f64().map_or(Value::Null, Value::Double),
+        (_, number) => {
+            let long = number.as_i64().map(Value::Long);
+            long.or(number.as_u64().map(Value::Unsigned))
+                .unwrap_or(Value::Null)
+        }
+    }
 }
 
 impl<'a> Columns<'a> {
@@ -19,54 +54,60 @@ impl<'a> Columns<'a> {
         script: &'a Script,
         documents: &[Address],
     ) -> Result<Columns<'a>, Error> {
-        let column = |name: &String| -> Result<Vec<(Address, Value)>, Error> {
-            let field = search
+        let mut values = BTreeMap::new();
+        for name in &script.program.fields {
+            if let Some(field) = search
                 .groupable(name)?
-                .ok_or_else(|| format!("[script] reads the unknown field [{name}]"))?;
-            let value = |key: &Key| match field.kind {
-                Kind::Boolean => (*key == Key::Whole(1)).into(),
-                Kind::Date => json!({"millis": field.measure(key).map(|millis| millis as i64)}),
-                _ => field.decode(key),
-            };
-            Ok(search
-                .keys(name, documents)?
-                .iter()
-                .map(|(address, key)| (*address, value(key)))
-                .collect())
-        };
+                .filter(|_| !values.contains_key(name.as_str()))
+            {
+                let keys = search.keys(name, documents)?;
+                let column = keys
+                    .iter()
+                    .map(|(address, key)| (*address, field_value(field, key)));
+                values.insert(name.as_str(), column.collect());
+            }
+        }
+
+        let mut heap = Heap::default();
+        let params = heap.import(&script.params)?;
+        heap.share();
         Ok(Columns {
             search,
             script,
-            values: script.fields.iter().map(column).collect::<Result<_, _>>()?,
+            values,
+            heap: heap.into(),
+            params,
         })
     }
 
+    /// Runs the script on one of the documents with one more variable, and converts its result.
+    fn run<T>(
+        &self,
+        address: Address,
+        variable: Option<(&str, Value)>,
+        convert: impl FnOnce(&Heap, Value) -> Outcome<T>,
+    ) -> Result<T, Error> {
+        check_cancelled()?;
+        let mut heap = self.heap.borrow_mut();
+        heap.reset();
+        let globals: Vec<_> = variable
+            .into_iter()
+            .chain([("params", self.params.clone())])
+            .collect();
+        let row = Row {
+            columns: self,
+            address,
+        };
+        let result = self.script.program.run(&mut heap, &globals, Some(&row));
+        result
+            .and_then(|result| convert(&heap, result))
+            .map_err(|error| self.script.failed(error))
+    }
+
     /// Runs the script on one of the documents.
-    pub fn evaluate(&self, address: Address, score: f32) -> Result<Value, Error> {
-        let own = |values: &'_ Vec<(Address, Value)>| -> Value {
-            let from = values[values.partition_point(|(other, _)| *other < address)..].iter();
-            from.take_while(|(other, _)| *other == address)
-                .map(|(_, value)| value.clone())
-                .collect()
-        };
-        let compare = |function: &str, vector: &Value, field: &str| {
-            self.compare(address, function, vector, field)
-        };
-        let mut run = Run {
-            vectors: Some(&compare),
-            ..self.script.begin()
-        };
-        run.variables.insert(
-            "doc".to_owned(),
-            self.script
-                .fields
-                .iter()
-                .zip(self.values.iter().map(own))
-                .collect(),
-        );
-        run.variables
-            .insert("_score".to_owned(), f64::from(score).into());
-        Ok(run.result()?)
+    pub fn evaluate(&self, address: Address, score: f32) -> Result<Json, Error> {
+        let score = ("_score", Value::Double(score.into()));
+        self.run(address, Some(score), |heap, result| heap.export(&result))
     }
 
     /// Like [`evaluate`](Self::evaluate), for a script that must give a number.
@@ -77,36 +118,105 @@ impl<'a> Columns<'a> {
             .ok_or_else(|| format!("[script] must give a finite number, but gave [{value}]"))?)
     }
 
-    fn compare(
+    /// Like [`evaluate`](Self::evaluate), for a script that gives a key to sort by. Without a type, the result decides.
+    pub fn sort_key(
         &self,
         address: Address,
-        function: &str,
-        vector: &Value,
-        name: &str,
-    ) -> Result<f64, String> {
-        let field = self.search.0[address.view()].definition.known(name)?;
+        score: f32,
+        kind: Option<KeyType>,
+    ) -> Result<Key, Error> {
+        let score = ("_score", Value::Double(score.into()));
+        self.run(address, Some(score), |heap, result| {
+            let own = result.number().map_or(KeyType::Text, |_| KeyType::Real);
+            key(heap, &result, kind.unwrap_or(own))
+        })
+    }
+
+    /// Returns the values that the script of an aggregation gives for a document. `input` is the value of `_value`.
+    pub fn keys(
+        &self,
+        address: Address,
+        input: Option<&Key>,
+        kind: KeyType,
+    ) -> Result<Vec<Key>, Error> {
+        let variable = input.map(|input| match input {
+            Key::Text(text) => ("_value", text.as_str().into()),
+            number => ("_value", number.number().map_or(Value::Null, Value::Double)),
+        });
+        self.run(address, variable, |heap, result| {
+            let items = match result {
+                Value::List(_) | Value::View(..) => heap.items(&result)?,
+                single => vec![single],
+            };
+            let present = items.iter().filter(|item| **item != Value::Null);
+            present.map(|item| key(heap, item, kind)).collect()
+        })
+    }
+}
+
+fn key(heap: &Heap, value: &Value, kind: KeyType) -> Outcome<Key> {
+    let number = match *value {
+        Value::Null => return Ok(Key::Missing),
+        _ if kind == KeyType::Text => return heap.text(value).map(Key::Text),
+        Value::Long(number) if kind == KeyType::Whole => return Ok(Key::Whole(number)),
+        Value::Date(date) => Some(date as f64),
+        Value::Boolean(flag) => Some(u8::from(flag).into()),
+        _ => value.number().filter(|number| number.is_finite()),
+    };
+    match number {
+        Some(number) if kind == KeyType::Whole => Ok(Key::Whole(number as i64)),
+        Some(number) => Ok(Key::Real(number)),
+        None => fail(format!(
+            "it must give a finite number, but gave a [{}] that is not one",
+            value.type_name()
+        )),
+    }
+}
+
+/// One document of [`Columns`].
+struct Row<'a> {
+    columns: &'a Columns<'a>,
+    address: Address,
+}
+
+impl Document for Row<'_> {
+    fn has_field(&self, name: &str) -> bool {
+        self.columns.search.0[self.address.view()]
+            .definition
+            .field(name)
+            .is_some()
+    }
+
+    fn values(&self, field: &str) -> Outcome<Vec<Value>> {
+        let Some(column) = self.columns.values.get(field) else {
+            return fail(format!("it reads the unknown field [{field}]"));
+        };
+        let rest = &column[column.partition_point(|(other, _)| *other < self.address)..];
+        let own = rest.iter().take_while(|(other, _)| *other == self.address);
+        Ok(own.map(|(_, value)| value.clone()).collect())
+    }
+
+    fn compare(&self, function: &str, vector: &[Value], name: &str) -> Outcome<f64> {
+        let search = self.columns.search;
+        let field = search.0[self.address.view()].definition.known(name)?;
         if field.encoding() != Encoding::Vector {
-            return Err(field.rejects(&format!("[{function}] requires a [dense_vector]")));
+            return fail(field.rejects(&format!("[{function}] requires a [dense_vector]")));
         }
-        let own = self
-            .search
-            .vector(field, address)
-            .map_err(|error| error.message)?;
-        let own = own
-            .ok_or_else(|| format!("a document has no vector in [{name}]; filter with [exists]"))?;
-        let given = vector
-            .as_array()
-            .filter(|given| given.len() == own.len() && given.iter().all(Value::is_number));
-        let given = given
-            .ok_or_else(|| format!("[{function}] requires a list of {} numbers", own.len()))?;
+        let Some(own) = search.vector(field, self.address)? else {
+            return fail(format!(
+                "a document has no vector in [{name}]; filter with [exists]"
+            ));
+        };
+        if vector.len() != own.len() || vector.iter().any(|item| item.number().is_none()) {
+            return fail(format!(
+                "[{function}] requires a list of {} numbers",
+                own.len()
+            ));
+        }
 
         let sum = |term: fn(f64, f64) -> f64| {
-            given
-                .iter()
-                .filter_map(Value::as_f64)
-                .zip(&own)
-                .map(|(x, y)| term(x, (*y).into()))
-                .sum::<f64>()
+            let pairs = vector.iter().filter_map(Value::number).zip(&own);
+            pairs.map(|(x, y)| term(x, (*y).into())).sum::<f64>()
         };
         Ok(match function {
             "dotProduct" => sum(|x, y| x * y),
@@ -114,9 +224,22 @@ impl<'a> Columns<'a> {
                 sum(|x, y| x * y) / (sum(|x, _| x * x) * sum(|_, y| y * y)).sqrt()
             }
             "l1norm" => sum(|x, y| (x - y).abs()),
-            "l2norm" => sum(|x, y| (x - y).powi(2)).sqrt(),
-            _ => return Err(format!("function [{function}] is not supported")),
+            _ => sum(|x, y| (x - y).powi(2)).sqrt(),
         })
+    }
+}
+
+impl Script {
+    /// Runs an update script. Returns `ctx` as the script leaves it.
+    fn changed_context(&self, context: &Json) -> Outcome<Json> {
+        let mut heap = Heap::default();
+        let context = heap.import(context)?;
+        let globals = [
+            ("ctx", context.clone()),
+            ("params", heap.import(&self.params)?),
+        ];
+        self.program.run(&mut heap, &globals, None)?;
+        heap.export(&context)
     }
 }
 
@@ -128,23 +251,20 @@ pub(in crate::elastic) fn update(
     source: &str,
     operation: &str,
     now: i64,
-) -> Result<Option<Action>, String> {
-    let old: Value = source
+) -> Result<Option<Action>, Error> {
+    let old: Json = source
         .parse()
         .map_err(|error| format!("[script] cannot read the document: {error}"))?;
-    let mut run = script.begin();
-    run.variables.insert(
-        "ctx".to_owned(),
-        json!({"_source": old, "op": operation, "_index": index, "_id": id, "_now": now}),
-    );
-    run.result()?;
+    let before = json!({"_source": old, "op": operation, "_index": index, "_id": id, "_now": now});
+    let context = script
+        .changed_context(&before)
+        .map_err(|error| script.failed(error))?;
 
-    let context = &run.variables["ctx"];
     if context["_index"] != index
         || context["_id"] != id
         || context.as_object().is_none_or(|members| members.len() != 5)
     {
-        return Err("[script] can change only [ctx._source] and [ctx.op]".to_owned());
+        return fail("[script] can change only [ctx._source] and [ctx.op]");
     }
     match context["op"].as_str() {
         Some("none" | "noop") => Ok(None),
@@ -154,7 +274,7 @@ pub(in crate::elastic) fn update(
             &old,
             &context["_source"],
         )))),
-        _ => Err(format!(
+        _ => fail(format!(
             "[ctx.op] must be [index], [noop] or [delete], not {}",
             context["op"]
         )),
@@ -162,10 +282,10 @@ pub(in crate::elastic) fn update(
 }
 
 /// Returns the JSON of `new`. Members that equal those of `old` keep their text and their order.
-fn rewritten(json: &str, old: &Value, new: &Value) -> String {
+fn rewritten(json: &str, old: &Json, new: &Json) -> String {
     match (old, new, source::members(json)) {
         _ if old == new => json.to_owned(),
-        (Value::Object(before), Value::Object(after), Ok(members)) => {
+        (Json::Object(before), Json::Object(after), Ok(members)) => {
             let kept = members.iter().filter_map(|(name, json)| {
                 Some((
                     &**name,
