@@ -91,8 +91,8 @@ pub struct Shared {
     pub(crate) activities: Activities,
     /// Held while sequences are committed, so that the statements of one node do not conflict with each other.
     pub(crate) sequence_turn: Semaphore,
-    /// Checks whether all nodes support [`holdfast_columnar::Details`]. Without it, they are assumed to.
-    pub(crate) upgrade_check: OnceLock<Box<dyn Fn() -> BoxFuture<'static, bool> + Send + Sync>>,
+    /// Checks whether all nodes support a data version. Without it, they are assumed to.
+    pub(crate) upgrade_check: OnceLock<Box<dyn Fn(u32) -> BoxFuture<'static, bool> + Send + Sync>>,
     /// Held while files are merged.
     pub(crate) merging: Semaphore,
     /// Each PostgreSQL session holds a permit while it is in a statement or a transaction.
@@ -218,8 +218,12 @@ impl Columns {
     }
 
     pub(crate) async fn is_upgraded(&self) -> bool {
+        self.supports(holdfast_columnar::DETAILS_SINCE).await
+    }
+
+    pub(crate) async fn supports(&self, version: u32) -> bool {
         match self.upgrade_check.get() {
-            Some(check) => check().await,
+            Some(check) => check(version).await,
             None => true,
         }
     }

@@ -5,7 +5,7 @@ use crate::{
     api::SERVICE,
     catalog::user_tables,
     clickhouse,
-    columnar::{DETAILS_SINCE, Sizes, StoreOptions},
+    columnar::{Sizes, StoreOptions},
     postgres,
 };
 use holdfast_api::{
@@ -135,7 +135,7 @@ async fn start_group(section: &ColumnsSection, context: &mut StartContext) -> Co
     let cluster = context.cluster.clone();
     columns
         .upgrade_check
-        .get_or_init(|| Box::new(move || cluster.supports(DETAILS_SINCE)));
+        .get_or_init(|| Box::new(move |version| cluster.supports(version)));
     let maintained = columns.clone();
     context.spawn("columns-cleanup", columns.clear_up());
     context.spawn("columns", async move {

@@ -239,15 +239,9 @@ pub fn in_clickhouse(ty: SqlType, value: &Value) -> Result<String> {
     for (at, value) in entries(types, value)?.iter().enumerate() {
         text.extend((at > 0).then_some(syntax.separators[at % syntax.separators.len()]));
         let ty = types[at % 2];
-        let shown = if ty.is_timestamp() {
-            Type::Timestamp
-        } else {
-            ty
-        }
-        .show(value);
+        let shown = ty.show_in_clickhouse(value);
         text += &match ty {
             _ if value.is_null() => "NULL".into(),
-            Type::Decimal(_, 1..) => shown.trim_end_matches('0').trim_end_matches('.').into(),
             _ if ty.is_number() || ty == Type::Bool => shown,
             _ => format!(
                 "'{}'",

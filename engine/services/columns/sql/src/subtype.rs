@@ -46,6 +46,11 @@ pub enum Subtype {
     Widened,
     /// JSON that holds an integer `x` of an array, and its position `n`: a row of `_pg_expandarray`.
     Expanded,
+    /// Text that is a label of ClickHouse's `Enum`.
+    Enum {
+        /// Whether the labels sort as their numbers do.
+        is_alphabetical: bool,
+    },
 }
 
 impl Subtype {

@@ -30,7 +30,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 pub(crate) use system::{MAX_CHECKS, MAX_KEYS, column_ids};
-pub(crate) use views::{Fixed, Recorder, Sources, plan, stored_order};
+pub(crate) use views::{Fixed, Recorder, Sources, plan};
 
 /// The schema that exposes the data of other services.
 const OWN: &str = "holdfast";

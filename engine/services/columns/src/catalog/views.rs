@@ -1,7 +1,10 @@
 //! The catalogues in which the queries of views, and other internal queries, are planned.
 
 use super::Scene;
-use crate::handle::READS;
+use crate::{
+    clickhouse::{replacing::current_rows, view_columns},
+    handle::READS,
+};
 use holdfast_columnar::{
     self as columnar, Column, Schema, Source, ViewDefinition,
     sql::{
@@ -24,27 +27,6 @@ pub(crate) fn plan(scene: &Scene, catalog: &dyn Catalog, sql: &str) -> Result<Qu
         }
         _ => unreachable!("it is a query"),
     }
-}
-
-/// Returns the window in which the first row replaces the others.
-pub(crate) fn stored_order(schema: &Schema) -> String {
-    let names = |ids: &[u32]| {
-        Vec::from_iter(
-            schema
-                .places(ids)
-                .into_iter()
-                .map(|at| quote(&schema.columns[at].field.name)),
-        )
-    };
-    let key = names(&schema.sort_by).join(", ");
-    let version: String = names(schema.details.replacing.flatten().as_slice())
-        .iter()
-        .map(|name| format!("{name} DESC, "))
-        .collect();
-    format!(
-        "({}{key} ORDER BY {version}t._row DESC)",
-        if key.is_empty() { "" } else { "PARTITION BY " }
-    )
 }
 
 /// A catalogue of a few tables.
@@ -79,21 +61,11 @@ impl Scene {
             return Ok(None);
         }
         self.names.check(READS, name)?;
-        let mut names: Vec<_> = schema.columns.iter().map(name_of).collect();
+        let names: Vec<_> = schema.columns.iter().map(name_of).collect();
         if let Some(view) = schema.details.view.as_ref().filter(|_| is_view) {
             return Ok(Some(Sources::new(self, view).into_view(names)));
         }
-        let sql = format!(
-            "SELECT * FROM (SELECT *, row_number() OVER {} AS _row FROM t) t WHERE _row = 1",
-            stored_order(schema)
-        );
-        names.push(None);
-        Ok(Some(View::new(
-            sql,
-            Dialect::Postgres,
-            names,
-            Fixed(vec![("t", table.view(name, None)?)]),
-        )))
+        Ok(Some(current_rows(schema, table.view(name, None)?, names)))
     }
 }
 
@@ -138,7 +110,7 @@ impl<'a> Sources<'a> {
         let query = plan(
             self.scene,
             &Only(self, schema.columns.len()),
-            "SELECT * FROM v",
+            &format!("SELECT {} FROM v", view_columns(self.view, schema)),
         )?;
         match query
             .fields

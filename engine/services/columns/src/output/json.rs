@@ -91,6 +91,9 @@ impl Json {
         if ty == Type::Bool || ty.is_number() && cell.last().is_some_and(u8::is_ascii_digit) {
             return out.extend(&*cell);
         }
+        if ty.is_float() && self.spelling == Spelling::ClickHouse {
+            return out.extend(b"null");
+        }
         if ty.is_timestamp() && self.spelling == Spelling::Usual && !cell.ends_with(b"infinity") {
             cell[10] = b'T';
             if ty == Type::TimestampTz {

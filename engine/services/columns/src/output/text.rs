@@ -34,12 +34,9 @@ impl Spelling {
             (_, Spelling::ClickHouse, Type::TimestampTz) => {
                 Type::Timestamp.write(&array.get(row), out)
             }
-            (_, Spelling::ClickHouse, Type::Decimal(_, 1..)) => out.extend(
-                ty.show(&array.get(row))
-                    .trim_end_matches('0')
-                    .trim_end_matches('.')
-                    .bytes(),
-            ),
+            (_, Spelling::ClickHouse, Type::Decimal(_, 1..) | Type::Float32 | Type::Float64) => {
+                out.extend(ty.show_in_clickhouse(&array.get(row)).bytes())
+            }
             _ => ty.write(&array.get(row), out),
         }
         true

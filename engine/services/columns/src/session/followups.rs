@@ -1,12 +1,8 @@
 //! Jobs that check or clean up the rows of a table.
 
-use super::{
-    changes::{Changes, Followup},
-    rows::{self, Deleted},
-    sink::Destination,
-};
+use super::{changes::Changes, rows, sink::Destination};
 use crate::{
-    catalog::{Fixed, Scene, plan, stored_order},
+    catalog::{Fixed, Scene, plan},
     job::Job,
 };
 use holdfast_columnar::{
@@ -124,29 +120,7 @@ fn plan_expiry(scene: &Scene, name: &Name, table: &Table) -> Result<Option<Write
 
 pub(super) fn expire(job: &Job<'_, '_>, scene: &Scene, name: &Name) -> Result<Changes> {
     let ((name, table), mut changes) = (scene.stored(name)?, Changes::new("VACUUM"));
-    let mut deleted = Deleted::new();
-    if table.schema().details.replacing.is_some() {
-        let sql = format!(
-            "SELECT id FROM (SELECT t._row AS id, row_number() OVER {} AS rank FROM t) t WHERE rank > 1",
-            stored_order(table.schema())
-        );
-        let mut cursor = plan(scene, &Fixed(vec![("t", table.view(name, None)?)]), &sql)?.run();
-        while let Some(batch) = job.next(&mut cursor)? {
-            deleted.add(
-                job,
-                batch
-                    .columns
-                    .iter()
-                    .flat_map(|ids| ids.values())
-                    .map(|id| id.int() as u64),
-            )?;
-        }
-        deleted.finish(name.clone(), &mut changes)?;
-    }
-    // Replaced rows go first, so that none reappears when its successor expires.
-    if !changes.effects.is_empty() {
-        changes.followups.push(Followup::Expire(name.clone()));
-    } else if let Some(plan) = plan_expiry(scene, name, table)? {
+    if let Some(plan) = plan_expiry(scene, name, table)? {
         rows::run(
             job,
             scene,

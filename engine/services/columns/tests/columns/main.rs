@@ -1,5 +1,6 @@
 //! The column store in a real engine, used by the clients of others.
 
+mod clickhouse;
 mod clients;
 mod cluster;
 mod definitions;

@@ -90,6 +90,11 @@ impl<'a> Planner<'a> {
                     .map_or(Err(wrong_count(name, 0)), |condition| self.truth(condition))?,
             );
         }
+        if self.follows_clickhouse() {
+            return self
+                .clickhouse_aggregate(name, arguments, &mut over)
+                .map(Some);
+        }
         self.aggregate(name, arguments, &mut over).map(Some)
     }
 
@@ -141,7 +146,12 @@ impl<'a> Planner<'a> {
         ))
     }
 
-    fn aggregate(&mut self, name: &str, mut arguments: Vec<Expr>, over: &mut Over) -> Result<Expr> {
+    pub(super) fn aggregate(
+        &mut self,
+        name: &str,
+        mut arguments: Vec<Expr>,
+        over: &mut Over,
+    ) -> Result<Expr> {
         let float = |planner: &mut Self, argument| {
             planner
                 .coerce(argument, Type::Float64)

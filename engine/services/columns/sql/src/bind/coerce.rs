@@ -122,6 +122,7 @@ impl Planner<'_> {
 
     /// Converts values to their common type.
     pub(super) fn unify(&mut self, values: Vec<Expr>) -> Result<Vec<Expr>> {
+        let values = self.with_flags_as_bool(values);
         let ty = self.common_type(values.iter())?;
         values
             .into_iter()
@@ -205,7 +206,7 @@ impl Planner<'_> {
     /// Converts an expression to a boolean. In the ClickHouse dialect, any non-zero number is true.
     pub(super) fn truth(&mut self, expr: Expr) -> Result<Expr> {
         if self.is_clickhouse() && expr.ty.is_number() {
-            self.convert(expr, Type::Bool)
+            self.convert(expr.without_flag(), Type::Bool)
         } else {
             self.coerce(expr, Type::Bool)
         }

@@ -39,6 +39,9 @@ fn negated_if(is_negated: &bool, test: Expr) -> Expr {
 
 impl<'a> Planner<'a> {
     pub(super) fn expr(&mut self, written: &'a ast::Expr) -> Result<Expr> {
+        if self.follows_clickhouse() {
+            return self.deeper(|planner| planner.clickhouse_expr(written));
+        }
         self.deeper(|planner| planner.value(written))
     }
 
@@ -56,7 +59,7 @@ impl<'a> Planner<'a> {
         self.expr(written).and_then(|expr| self.truth(expr))
     }
 
-    fn value(&mut self, written: &'a ast::Expr) -> Result<Expr> {
+    pub(super) fn value(&mut self, written: &'a ast::Expr) -> Result<Expr> {
         use ast::Expr::*;
         match written {
             Identifier(name) => self.column(None, name),
@@ -565,7 +568,7 @@ impl<'a> Planner<'a> {
     }
 
     /// Binds a comparison of two values or two row values.
-    fn compare_written(
+    pub(super) fn compare_written(
         &mut self,
         comparison: Comparison,
         left: &'a ast::Expr,

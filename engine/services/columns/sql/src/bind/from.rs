@@ -484,8 +484,11 @@ impl<'a> Planner<'a> {
         }
 
         if version.is_none()
-            && let Some(view) = self.catalog.view(&name)?
+            && let Some(mut view) = self.catalog.view(&name)?
         {
+            if self.is_final(written) {
+                view.apply_final();
+            }
             return Ok((self.expand(&view)?, 0, self.qualified(&name)));
         }
         let moment = version.map(|version| self.moment(version)).transpose()?;

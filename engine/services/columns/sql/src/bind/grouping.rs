@@ -86,9 +86,9 @@ impl<'a> Planner<'a> {
         let mut inputs = Vec::new();
         for set in sets {
             self.count_relation()?;
-            let key = |(at, (var, _)): (usize, &(Var, Expr))| match set.contains(&at) {
+            let key = |(at, (var, key)): (usize, &(Var, Expr))| match set.contains(&at) {
                 true => (*var, Expr::from(*var)),
-                false => (*var, Expr::null(var.ty)),
+                false => (*var, self.omitted_key(key)),
             };
             let mut columns: Vec<(Var, Expr)> = keys.iter().enumerate().map(key).collect();
             columns.extend(aggregates.iter().map(|(var, _)| (*var, (*var).into())));
@@ -196,6 +196,7 @@ impl<'a> Planner<'a> {
 
 impl Grouping {
     fn place(&mut self, key: Expr) -> usize {
+        let key = key.without_flag();
         self.keys
             .iter()
             .position(|known| *known == key)

@@ -185,6 +185,8 @@ pub struct Planner<'a> {
     parameter_subtypes: BTreeMap<usize, Subtype>,
     /// Whether the query is that of a view, which may have been created under any database name.
     is_in_view: bool,
+    /// Whether the expression is a default value or a constraint, which may have been written in either dialect.
+    is_in_definition: bool,
     relations: usize,
     depth: usize,
 }
@@ -206,6 +208,7 @@ impl<'a> Planner<'a> {
             parameters,
             parameter_subtypes: BTreeMap::new(),
             is_in_view: false,
+            is_in_definition: false,
             relations: 0,
             depth: 0,
         }

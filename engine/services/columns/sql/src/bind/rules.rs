@@ -198,7 +198,7 @@ impl<'a> Planner<'a> {
                 Ok(target.default.clone())
             }
             _ => self
-                .expr(written)
+                .exact_expr(written)
                 .and_then(|value| self.assign_to(value, &target.column)),
         }
     }
@@ -210,6 +210,7 @@ impl<'a> Planner<'a> {
                 quote(&column.field.name)
             ));
         }
+        let value = self.truncated_for(value, column.field.ty)?;
         self.assign(value, &column.field, column.subtype)
     }
 

@@ -253,6 +253,7 @@ impl<'a> Planner<'a> {
                 expr: bound.columns[place].1.into(),
                 ..key
             })
+            .map(|key| self.with_nan_last(key))
             .collect();
         let has_more = bound.columns.len() > shown;
         bound.columns.truncate(shown);
@@ -483,6 +484,8 @@ impl<'a> Planner<'a> {
                 "sorting by a row value",
             ),
         ])?;
+
+        self.check_ordered(&expr)?;
 
         let descending = *asc == Some(false);
         Ok(SortKey {

@@ -13,6 +13,7 @@ const VIEW_DEPTH: usize = 4;
 /// The definition of a view.
 pub struct View<'c> {
     sql: String,
+    final_sql: Option<String>,
     dialect: Dialect,
     columns: Vec<Option<String>>,
     catalog: Box<dyn Catalog + 'c>,
@@ -29,9 +30,24 @@ impl<'c> View<'c> {
     ) -> View<'c> {
         View {
             sql,
+            final_sql: None,
             dialect,
             columns,
             catalog: Box::new(catalog),
+        }
+    }
+
+    /// Sets the query that is used instead if ClickHouse's `FINAL` follows the name.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_final(mut self, sql: String) -> View<'c> {
+        self.final_sql = Some(sql);
+        self
+    }
+
+    pub(super) fn apply_final(&mut self) {
+        if let Some(sql) = self.final_sql.take() {
+            self.sql = sql;
         }
     }
 }
@@ -83,6 +99,7 @@ impl Planner<'_> {
     pub(super) fn stored_expr(&mut self, sql: &str, entries: Vec<Entry>) -> Result<Expr> {
         let written = parse_expression(sql)?;
         let mut inner = self.suspend(self.catalog, self.environment);
+        inner.is_in_definition = true;
         let bound = inner.within(entries, |planner| planner.expr(&written));
         let has_parameters = inner.parameters.len() > self.environment.parameters.len();
         self.resume(inner);

@@ -1,7 +1,7 @@
 //! Scalar functions.
 
 mod arrays;
-mod clickhouse;
+pub(crate) mod clickhouse;
 mod dates;
 mod decimals;
 mod encodings;
