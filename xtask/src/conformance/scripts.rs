@@ -29,6 +29,7 @@ const PATRONI: Client = conda(
     ],
 );
 const DELTALAKE: Client = python("deltalake", "1.7.0", &["pyarrow==27.0.0"]);
+const CHDB: Client = python("chdb", "4.6.0", &["chdb-core==26.12.0"]);
 const TPCHGEN: Client = python("tpchgen-cli", "4.0.0", &[]);
 const PYSPARK: Client = python("pyspark", "4.3.0", &[]);
 
@@ -74,6 +75,15 @@ pub enum Suite {
         #[arg(long, value_name = "NUMBER", default_value_t = 0.1)]
         scale: f64,
     },
+    /// Compare the column store's ClickHouse listener with chdb on generated statements
+    Clickhouse {
+        /// The seed of the random expressions
+        #[arg(long, value_name = "SEED", default_value_t = 1)]
+        seed: u64,
+        /// Keep the recording in this file. The tests replay fixtures/columns/clickhouse.jsonl.gz
+        #[arg(long, value_name = "FILE")]
+        record: Option<PathBuf>,
+    },
     /// Run the manual's batch prediction on two Spark executors
     Spark,
     /// Run kube-apiserver on `engine etcd` with mutual TLS, and kill leaders
@@ -105,6 +115,12 @@ pub fn run(root: &Path, suite: &Suite) -> Result<Verdict, XtaskError> {
             let arguments = paths.map(OsString::from).into_iter();
             let scale = scale.to_string().into();
             ("trino.py", arguments.chain([scale]).collect())
+        }
+        Suite::Clickhouse { seed, record } => {
+            python = python_of(&CHDB)?;
+            let mut arguments = vec![seed.to_string().into()];
+            arguments.extend(record.iter().map(OsString::from));
+            ("clickhouse.py", arguments)
         }
         Suite::Spark => {
             python = python_of(&PYSPARK)?;

@@ -16,6 +16,10 @@ use std::{collections::BTreeMap, fmt};
 pub const DETAILS_SINCE: u32 = 21;
 /// The flag in the encoded last column id that announces details. Earlier versions fail to decode it.
 const HAS_DETAILS: u64 = 1 << 32;
+/// The flags that announce details followed by a partition key.
+const HAS_PARTITION_KEY: u64 = HAS_DETAILS | 1 << 33;
+/// The first data version that can read a partition key and an enum column.
+const PARTITIONS_AND_ENUMS_SINCE: u32 = 29;
 
 /// The definition of a relation, beyond its columns and its sort order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,6 +42,10 @@ pub struct Details {
     pub ttl: Option<String>,
     /// Increased by a change that has validated or rewritten all rows, and so conflicts with concurrent inserts.
     pub revision: u64,
+    /// The comma-separated expressions, in ClickHouse's dialect, in which rows must also agree to replace each other.
+    /// [`Schema`] encodes them after the other fields.
+    #[serde(skip)]
+    pub partition_by: Option<String>,
 }
 
 /// The properties of a column that [`Column`] lacks.
@@ -187,6 +195,14 @@ impl Details {
         *self == Details::default()
     }
 
+    /// Returns the data version that the definition needs, if that is later than [`DETAILS_SINCE`].
+    #[doc(hidden)]
+    pub fn later_version(&self) -> Option<u32> {
+        let mut columns = self.columns.values();
+        let has_enum = columns.any(|column| matches!(column.subtype, Subtype::Enum { .. }));
+        (has_enum || self.partition_by.is_some()).then_some(PARTITIONS_AND_ENUMS_SINCE)
+    }
+
     /// Returns whether rows become obsolete without being deleted.
     pub fn expires_rows(&self) -> bool {
         self.replacing.is_some() || self.ttl.is_some()
@@ -289,14 +305,22 @@ impl Schema {
 impl Serialize for Schema {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let has_details = !self.details.is_empty();
-        let mut tuple = serializer.serialize_tuple(4 + usize::from(has_details))?;
+        let (flags, length) = match self.details.partition_by {
+            Some(_) => (HAS_PARTITION_KEY, 6),
+            None if has_details => (HAS_DETAILS, 5),
+            None => (0, 4),
+        };
+
+        let mut tuple = serializer.serialize_tuple(length)?;
         tuple.serialize_element(&self.columns)?;
         tuple.serialize_element(&self.sort_by)?;
         tuple.serialize_element(&self.history)?;
-        tuple
-            .serialize_element(&(u64::from(self.last_id) + u64::from(has_details) * HAS_DETAILS))?;
+        tuple.serialize_element(&(u64::from(self.last_id) | flags))?;
         if has_details {
             tuple.serialize_element(&self.details)?;
+        }
+        if let Some(key) = &self.details.partition_by {
+            tuple.serialize_element(key)?;
         }
         tuple.end()
     }
@@ -304,7 +328,7 @@ impl Serialize for Schema {
 
 impl<'de> Deserialize<'de> for Schema {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Schema, D::Error> {
-        deserializer.deserialize_tuple(5, SchemaVisitor)
+        deserializer.deserialize_tuple(6, SchemaVisitor)
     }
 }
 
@@ -331,6 +355,11 @@ impl<'de> de::Visitor<'de> for SchemaVisitor {
         let details = match last_id & !u64::from(u32::MAX) {
             0 => Details::default(),
             HAS_DETAILS => next(&mut fields)?,
+            HAS_PARTITION_KEY => {
+                let mut details: Details = next(&mut fields)?;
+                details.partition_by = Some(next(&mut fields)?);
+                details
+            }
             _ => return Err(de::Error::custom("the definition is from a newer version")),
         };
         Ok(Schema {
@@ -370,5 +399,22 @@ mod tests {
             (schema, 7)
         );
         assert!(postcard::from_bytes::<Released>(&bytes).is_err());
+    }
+
+    #[test]
+    fn a_partition_key_is_encoded_after_the_other_details() {
+        let mut schema = Schema::default();
+        schema.details.replacing = Some(None);
+        assert_eq!(schema.details.later_version(), None);
+        let details = postcard::to_stdvec(&schema.details).unwrap();
+
+        schema.details.partition_by = Some("day".into());
+        assert_eq!(schema.details.later_version(), Some(29));
+        assert_eq!(postcard::to_stdvec(&schema.details).unwrap(), details);
+        let bytes = postcard::to_stdvec(&(&schema, 7)).unwrap();
+        assert_eq!(
+            postcard::from_bytes::<(Schema, i32)>(&bytes).unwrap(),
+            (schema, 7)
+        );
     }
 }

@@ -40,7 +40,9 @@ impl Ids {
         self.0.is_empty()
     }
 
-    pub(crate) fn contains(&self, id: u64) -> bool {
+    /// Returns whether the set has this id.
+    #[doc(hidden)]
+    pub fn contains(&self, id: u64) -> bool {
         self.0
             .get(self.0.partition_point(|range| range.end <= id))
             .is_some_and(|range| range.start <= id)

@@ -157,6 +157,20 @@ impl Write {
         }
     }
 
+    /// Returns whether it updates rows, or deletes only some.
+    #[doc(hidden)]
+    pub fn is_mutation(&self) -> bool {
+        match &self.action {
+            Action::Insert { on_conflict, .. } => on_conflict.is_some(),
+            Action::Change {
+                assignments,
+                from,
+                condition,
+            } => !assignments.is_empty() || !from.is_empty() || condition.is_some(),
+            Action::Merge { .. } => true,
+        }
+    }
+
     /// Returns whether it only appends literal rows, and so reveals nothing that is stored.
     pub fn is_blind(&self) -> bool {
         self.returning.is_empty()
@@ -223,6 +237,8 @@ pub struct TableOptions {
     pub is_empty: bool,
     /// For ClickHouse's `ReplacingMergeTree`: its version column, if it has one.
     pub replacing: Option<Option<String>>,
+    /// The comma-separated expressions of ClickHouse's `PARTITION BY`.
+    pub partition_by: Option<String>,
     /// The expression of ClickHouse's `TTL`.
     pub ttl: Option<String>,
     /// The comment.

@@ -19,16 +19,16 @@ const NO_EFFECT: [&str; 5] = [
      max_bytes_before_external_* max_query_size max_partitions_per_insert_block priority join_algorithm optimize_* \
      use_query_cache use_uncompressed_cache use_skip_indexes enable_analyzer distributed_product_mode load_balancing \
      index_granularity index_granularity_bytes min_bytes_for_wide_part min_rows_for_wide_part storage_policy",
-    // Every write is synchronous, stored on a quorum and visible to every later read, and every read is `FINAL`.
+    // Every write is synchronous, stored on a quorum and visible to every later read.
     "async_insert wait_for_async_insert async_insert_busy_timeout_ms insert_quorum insert_quorum_timeout mutations_sync \
-     lightweight_deletes_sync alter_sync select_sequential_consistency insert_deduplicate final",
+     lightweight_deletes_sync alter_sync select_sequential_consistency insert_deduplicate",
     // These only permit more. Anything they permit that is not implemented is rejected where it is used.
     "allow_experimental_* allow_suspicious_* allow_nullable_key date_time_input_format input_format_skip_unknown_fields \
      input_format_null_as_default input_format_allow_errors_* cast_string_to_dynamic_use_inference",
 ];
 
 /// Settings that would change a result, each with its only supported value.
-const FIXED: [(&str, &str); 19] = [
+const FIXED: [(&str, &str); 17] = [
     ("compress", "0"),
     ("decompress", "0"),
     ("session_timezone", "UTC"),
@@ -39,8 +39,6 @@ const FIXED: [(&str, &str); 19] = [
     ("max_result_bytes", "0"),
     ("max_rows_to_read", "0"),
     ("result_overflow_mode", "throw"),
-    ("join_use_nulls", "1"),
-    ("aggregate_functions_null_for_empty", "1"),
     ("format_csv_delimiter", ","),
     ("date_time_output_format", "simple"),
     ("input_format_with_names_use_header", "1"),
@@ -48,6 +46,14 @@ const FIXED: [(&str, &str); 19] = [
     ("output_format_arrow_string_as_string", "1"),
     ("output_format_parquet_string_as_string", "1"),
     ("output_format_json_quote_64bit_integers", "0"),
+];
+
+/// Boolean settings that the planner implements. All are off by default.
+const SWITCHES: [&str; 4] = [
+    "final",
+    "join_use_nulls",
+    "group_by_use_nulls",
+    "aggregate_functions_null_for_empty",
 ];
 
 /// Normalizes a boolean to ClickHouse's numeric form.
@@ -115,6 +121,10 @@ impl RequestSettings {
                 "limit" | "offset" => session.settings.set(
                     &format!("clickhouse.{name}"),
                     Some(&number(&name, &value)?.to_string()),
+                )?,
+                switch if SWITCHES.contains(&switch) => session.settings.set(
+                    &format!("clickhouse.{name}"),
+                    Some(&number(&name, normalized(&value))?.min(1).to_string()),
                 )?,
                 // 0 means all cores.
                 "max_threads" => {

@@ -3,7 +3,7 @@
 use super::{
     Request,
     changes::{Changes, Followup},
-    define::{Definition, new_name},
+    define::{Definition, new_name, uses_column},
     rows,
     sink::Destination,
     views::check_dependents,
@@ -82,6 +82,11 @@ pub(super) fn alter(
         [TableChange::SetType(column, ty, update), later @ ..] => {
             relation.expect_table()?;
             let at = relation.schema.find(column)?;
+            if relation.schema.details.partition_by.is_some() {
+                return Err(Error::unsupported(
+                    "changing a column's type in a partitioned ReplacingMergeTree",
+                ));
+            }
             relation.schema.retype(at, *ty);
             relation.default_value(at)?;
             relation.schema.details.revision += 1;
@@ -237,9 +242,8 @@ impl Definition<'_> {
                     .checks
                     .iter_mut()
                     .map(|(_, sql)| (sql, Dialect::Postgres));
-                for (sql, dialect) in
-                    checks.chain(details.ttl.iter_mut().map(|sql| (sql, Dialect::ClickHouse)))
-                {
+                let clauses = details.ttl.iter_mut().chain(&mut details.partition_by);
+                for (sql, dialect) in checks.chain(clauses.map(|sql| (sql, Dialect::ClickHouse))) {
                     *sql = rename_column(sql, dialect, &old, new)?;
                 }
                 self.changes
@@ -310,10 +314,7 @@ impl Definition<'_> {
     /// Drops a column with its constraints and its sequence.
     fn drop_column(&mut self, at: usize) -> Result<()> {
         let (column, details) = (self.schema.columns.remove(at), &mut self.schema.details);
-        let is_used_in = |sql: &str, dialect| {
-            !rename_column(sql, dialect, &column.field.name, "\0")
-                .is_ok_and(|renamed| renamed == sql)
-        };
+        let is_used_in = |sql: &str, dialect| uses_column(sql, dialect, &column.field.name);
         if self.schema.sort_by.contains(&column.id) || self.schema.columns.is_empty() {
             return invalid(format!(
                 "cannot drop column {}: it is part of the sort key, or the table's only column",
@@ -323,11 +324,12 @@ impl Definition<'_> {
         if details.replacing == Some(Some(column.id))
             || details
                 .ttl
-                .as_ref()
-                .is_some_and(|ttl| is_used_in(ttl, Dialect::ClickHouse))
+                .iter()
+                .chain(&details.partition_by)
+                .any(|sql| is_used_in(sql, Dialect::ClickHouse))
         {
             return invalid(format!(
-                "cannot drop column {}: the table's engine or TTL uses it",
+                "cannot drop column {}: the table's engine, partition key or TTL uses it",
                 quote(&column.field.name)
             ));
         }

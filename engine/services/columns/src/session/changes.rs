@@ -3,7 +3,9 @@
 //! A statement is a series of jobs. Each sees the effects of the earlier ones, and may add followups, such as the check of
 //! a key. Nothing is committed until all have succeeded.
 
-use super::{Reply, Request, Session, alter, define, drop, followups, inline, rows, views};
+use super::{
+    Reply, Request, Session, alter, define, drop, followups, inline, optimize, rows, views,
+};
 use crate::{
     answer::{Answer, Returned},
     catalog::{Names, Scene},
@@ -15,7 +17,7 @@ use crate::{
 use holdfast_api::Consistency;
 use holdfast_columnar::{
     Catalog, Draft, Schema, Step,
-    sql::{Batch, Command, Error, ErrorKind, Name, Result, Statement},
+    sql::{Batch, Command, Error, ErrorKind, Name, Result, Statement, command::TableChange},
 };
 
 /// The assumed size of the rows that a statement replicates inline.
@@ -46,8 +48,27 @@ pub(super) enum Followup {
     CheckView(Name),
     /// Passes the rows of its source from this id onwards to a materialized view.
     UpdateView(Name, u64),
-    /// Deletes the expired and the replaced rows of a table.
+    /// Deletes the replaced rows of a table.
+    DeleteReplaced(Name),
+    /// Deletes the rows of a table whose `TTL` has passed.
     Expire(Name),
+}
+
+impl Followup {
+    /// Returns the table in which the job rewrites rows or deletes some.
+    fn mutated_table(&self) -> Option<&Name> {
+        match self {
+            Followup::Expire(name) => Some(name),
+            Followup::Run(request) => match &*request.command {
+                Command::Write(write) if write.is_mutation() => Some(&write.table),
+                Command::Alter(name, _, changes) => {
+                    matches!(changes.first(), Some(TableChange::SetType(..))).then_some(name)
+                }
+                _ => None,
+            },
+            _ => None,
+        }
+    }
 }
 
 #[derive(Default)]
@@ -76,7 +97,13 @@ impl Changes {
 
 fn of_request(job: &Job<'_, '_>, scene: &Scene, request: &Request) -> Result<Changes> {
     match &*request.command {
-        Command::Write(write) => rows::write(job, scene, write),
+        Command::Write(write) => {
+            let mut changes = rows::write(job, scene, write)?;
+            if write.is_mutation() {
+                optimize::keep_row_order(job, scene, write, &mut changes)?;
+            }
+            Ok(changes)
+        }
         Command::CreateTable(create, options) => define::create(job, scene, create, options),
         Command::CreateView(view) => views::create(job, scene, view),
         Command::CreateSequence(name, if_there, options) => {
@@ -128,6 +155,7 @@ fn of_followup(job: &Job<'_, '_>, scene: &Scene, followup: &Followup) -> Result<
             return views::update(job, scene, name, *first_row);
         }
         Followup::Expire(name) => return followups::expire(job, scene, name),
+        Followup::DeleteReplaced(name) => return optimize::delete_replaced(job, scene, name),
         Followup::CheckKeys(name, first_row) => {
             followups::check_keys(job, scene, name, *first_row)?
         }
@@ -166,7 +194,7 @@ impl Session {
         }
 
         let limits = self.limits();
-        let mut changes = self.run_job(first, &limits).await?;
+        let mut changes = self.run_step(first, &limits).await?;
         let mut pending = std::mem::take(&mut changes.followups);
         pending.reverse();
         for count in 1.. {
@@ -175,7 +203,7 @@ impl Session {
                 return Err(ErrorKind::Limit.because(format!("the statement needs more than {MAX_JOBS} steps; check for a cycle of materialized views")));
             }
             pending.extend(
-                self.run_job(followup, &limits)
+                self.run_step(followup, &limits)
                     .await?
                     .followups
                     .into_iter()
@@ -196,6 +224,17 @@ impl Session {
             ))),
             None => Reply::Done(changes.tag, changes.rows),
         })
+    }
+
+    /// Runs a job. Replaced rows are deleted first if it could make them current again.
+    async fn run_step(&mut self, followup: Followup, limits: &JobLimits) -> Result<Changes> {
+        if let Some(name) = followup.mutated_table() {
+            let replacing = optimize::replacing_table(&self.scene(Vec::new(), false, None), name)?;
+            if let Some(name) = replacing {
+                Box::pin(self.run_job(Followup::DeleteReplaced(name), limits)).await?;
+            }
+        }
+        self.run_job(followup, limits).await
     }
 
     async fn run_job(&mut self, followup: Followup, limits: &JobLimits) -> Result<Changes> {
@@ -274,6 +313,12 @@ impl Session {
                     .try_for_each(|name| names.check(WRITES, name))?,
                 Effect::Files(table, ..) => names.check(WRITES, table)?,
                 _ => {}
+            }
+            if let Effect::Step(Step::Create(_, schema) | Step::Redefine(_, schema)) = effect
+                && let Some(version) = schema.details.later_version()
+                && !columns.supports(version).await
+            {
+                return Err(define::not_upgraded());
             }
             adds_data |= matches!(effect, Effect::Step(Step::Create(..) | Step::Insert(..)));
         }

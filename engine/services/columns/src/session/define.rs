@@ -18,7 +18,7 @@ use holdfast_columnar::{
             ColumnOptions, Constraint, Identity, KeyKind, Lifetime, SequenceOptions, TableOptions,
             Write,
         },
-        quote,
+        quote, rename_column,
         statement::{ColumnDefinition, Create, IfThere, Target},
     },
 };
@@ -115,6 +115,18 @@ pub(super) fn ids_of(schema: &Schema, names: &[String]) -> Result<Vec<u32>> {
         .iter()
         .map(|name| Ok(schema.columns[schema.find(name)?].id))
         .collect()
+}
+
+/// Returns the error for a definition that some members of the cluster could not read.
+pub(super) fn not_upgraded() -> Error {
+    ErrorKind::Unavailable.because(
+        "this definition is not available until all members of the cluster are upgraded and have been reachable",
+    )
+}
+
+/// Returns whether the text of an expression refers to a column.
+pub(super) fn uses_column(sql: &str, dialect: Dialect, column: &str) -> bool {
+    !rename_column(sql, dialect, column, "\0").is_ok_and(|renamed| renamed == sql)
 }
 
 /// Returns the first of `base`, `base1`, `base2` and so on that is free.
@@ -304,10 +316,23 @@ impl Definition<'_> {
         self.schema.history = create.history.unwrap_or(self.schema.history);
         if let Some(version) = &options.replacing {
             self.schema.details.replacing = Some(ids_of(&self.schema, version.as_slice())?.pop());
+            self.schema.details.partition_by = options
+                .partition_by
+                .clone()
+                .filter(|key| self.splits_sort_keys(key));
         }
         let details = &mut self.schema.details;
         (details.ttl, details.comment) = (options.ttl.clone(), options.comment.clone());
         Ok(())
+    }
+
+    /// Returns whether rows with the same sort key can be in different partitions.
+    fn splits_sort_keys(&self, partition_key: &str) -> bool {
+        let mut columns = self.schema.columns.iter();
+        columns.any(|column| {
+            !self.schema.sort_by.contains(&column.id)
+                && uses_column(partition_key, Dialect::ClickHouse, &column.field.name)
+        })
     }
 
     /// Ensures that all nodes can read the definition.
@@ -318,9 +343,7 @@ impl Definition<'_> {
         {
             return Ok(());
         }
-        Err(ErrorKind::Unavailable.because(
-            "this definition is not available until all members of the cluster are upgraded and have been reachable",
-        ))
+        Err(not_upgraded())
     }
 
     /// Adds the step that creates the relation.
@@ -330,6 +353,12 @@ impl Definition<'_> {
         self.changes.effects.extend(
             (lifetime == Lifetime::Transaction).then(|| Effect::DropOnCommit(self.name.clone())),
         );
+        if self.schema.details.partition_by.is_some() {
+            // Planning the deletion validates the partition key.
+            self.changes
+                .followups
+                .push(Followup::DeleteReplaced(self.name.clone()));
+        }
         if self.schema.details.ttl.is_some() {
             self.changes
                 .followups

@@ -1,11 +1,95 @@
-//! `OPTIMIZE TABLE` and `VACUUM`.
+//! `OPTIMIZE TABLE` and `VACUUM`, and the deletion of replaced rows.
 
-use super::{ATTEMPTS, Reply, Session, changes::Followup};
-use crate::{Columns, catalog::user_tables, handle::WRITES};
-use holdfast_columnar::{
-    Draft, Urge,
-    sql::{ErrorKind, Name, Result, Statement},
+use super::{
+    ATTEMPTS, Reply, Session,
+    changes::{Changes, Effect, Followup},
+    rows::Deleted,
 };
+use crate::{
+    Columns,
+    catalog::{Scene, user_tables},
+    clickhouse::replacing::{Rivals, replaced_ids},
+    handle::WRITES,
+    job::Job,
+};
+use holdfast_columnar::{
+    Draft, Schema, Step, Urge,
+    sql::{ErrorKind, Name, Result, Statement, command::Write},
+};
+
+/// Returns the qualified name of a table that the client wants to change, if its rows replace each other.
+pub(super) fn replacing_table(scene: &Scene, name: &Name) -> Result<Option<Name>> {
+    match scene.storage(name) {
+        Ok((name, table)) if table.schema().details.replacing.is_some() => {
+            scene.names.check(WRITES, name)?;
+            Ok(Some(name.clone()))
+        }
+        // The statement itself reports a missing table.
+        _ => Ok(None),
+    }
+}
+
+/// Passes the ids of the rows that a rival replaces to `visit`, in batches.
+fn visit_replaced(
+    job: &Job<'_, '_>,
+    scene: &Scene,
+    name: &Name,
+    rivals: Rivals,
+    mut visit: impl FnMut(Vec<u64>) -> Result<()>,
+) -> Result<()> {
+    let mut cursor = replaced_ids(scene, name, rivals)?.run();
+    while let Some(batch) = job.next(&mut cursor)? {
+        let ids = batch.columns.iter().flat_map(|ids| ids.values());
+        visit(ids.map(|id| id.int() as u64).collect())?;
+    }
+    Ok(())
+}
+
+pub(super) fn delete_replaced(job: &Job<'_, '_>, scene: &Scene, name: &Name) -> Result<Changes> {
+    let mut deleted = Deleted::new();
+    visit_replaced(job, scene, name, Rivals::Partition, |ids| {
+        deleted.add(job, ids)
+    })?;
+
+    let mut changes = Changes::default();
+    deleted.finish(name.clone(), &mut changes)?;
+    Ok(changes)
+}
+
+/// Ensures that an updated row, which is inserted again, does not replace a row that is newer than the original.
+pub(super) fn keep_row_order(
+    job: &Job<'_, '_>,
+    scene: &Scene,
+    write: &Write,
+    changes: &mut Changes,
+) -> Result<()> {
+    let (name, table) = scene.storage(&write.table)?;
+    let details = &table.schema().details;
+    let updated = changes.effects.iter().find_map(|effect| match effect {
+        Effect::Step(Step::Delete(_, ids)) if write.tag() != "DELETE" => Some(ids),
+        _ => None,
+    });
+    let Some(updated) = updated.filter(|_| details.replacing.is_some()) else {
+        return Ok(());
+    };
+
+    if details.partition_by.is_some() {
+        visit_replaced(job, scene, name, Rivals::Version, |ids| {
+            if ids.into_iter().any(|id| updated.contains(id)) {
+                return Err(ErrorKind::Unsupported.because(
+                    "updating a row that a row of another partition replaces is not supported; delete it, or insert a new version",
+                ));
+            }
+            Ok(())
+        })?;
+    }
+
+    // A new revision conflicts with concurrent inserts, so that the statement is repeated with their rows.
+    let mut schema = Schema::clone(table.schema());
+    schema.details.revision += 1;
+    changes.step(Step::Redefine(name.clone(), schema));
+    Ok(())
+}
 
 impl Session {
     /// Deletes the expired and the replaced rows of a table, in a transaction of its own. It is retried on conflict,

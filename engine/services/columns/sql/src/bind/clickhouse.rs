@@ -1,5 +1,10 @@
 //! Binds what only ClickHouse has: its aliases, joins and functions.
 
+mod aggregates;
+mod calls;
+mod casts;
+mod expr;
+
 use super::{
     Planner,
     arrays::{element_of, is_array, typed},
@@ -11,13 +16,48 @@ use super::{
 use crate::{
     Error, Name, Result, SqlType, Subtype, Type,
     expr::{Arithmetic, Comparison, Expr, Op},
-    parse::{Strictness, identifiers, zero},
+    parse::{SCALAR_QUOTE, Strictness, identifiers, zero},
     plan::{JoinKind, Plan, SortKey, Unnest, Window, WindowFunction},
     time::Interval,
 };
 use sqlparser::ast;
 
 impl<'a> Planner<'a> {
+    /// Returns whether expressions have ClickHouse's meaning in full. Default values and constraints do not record their
+    /// dialect, so they keep the meaning that both dialects share.
+    pub(super) fn follows_clickhouse(&self) -> bool {
+        self.is_clickhouse() && !self.is_in_definition
+    }
+
+    /// Rejects a feature whose result would differ from ClickHouse's. A view that an earlier release accepted keeps working.
+    fn reject(&self, feature: impl std::fmt::Display) -> Result<()> {
+        if self.is_in_view {
+            return Ok(());
+        }
+        Err(Error::unsupported(feature))
+    }
+
+    /// Joins, and fills the columns of unmatched rows.
+    fn join_filled(&self, left: From, kind: JoinKind, right: From, on: Vec<Expr>) -> Result<From> {
+        let entries = left.entries.iter().chain(&right.entries);
+        let was_nullable: Vec<bool> = entries.map(|entry| entry.expr.nullable).collect();
+        let mut joined = left.join(kind, right, on)?;
+        self.fill_unmatched(&mut joined.entries, &was_nullable);
+        Ok(joined)
+    }
+
+    /// Returns whether one of ClickHouse's boolean settings is on.
+    fn is_on(&self, setting: &str) -> bool {
+        let settings = &self.environment.settings;
+        let value = settings.get(&format!("clickhouse.{setting}"));
+        value.is_some_and(|value| value == "1")
+    }
+
+    /// Returns whether a table is read with `FINAL`.
+    pub(super) fn is_final(&self, table: &ast::ObjectName) -> bool {
+        identifiers(table).any(|part| part.quote_style == Some(SCALAR_QUOTE)) || self.is_on("final")
+    }
+
     /// Binds a select item. Within it, its own alias refers to a column.
     pub(super) fn without_own_alias(&mut self, item: &'a ast::Expr) -> Result<Expr> {
         let is_clickhouse = self.is_clickhouse();
@@ -62,13 +102,19 @@ impl<'a> Planner<'a> {
         mut on: Vec<Expr>,
     ) -> Result<From> {
         if strictness == Strictness::All {
-            return left.join(kind, right, on);
+            return self.join_filled(left, kind, right, on);
         }
         let (of_left, of_right, mut conditions) = (left.plan.ids(), right.plan.ids(), Vec::new());
         on.iter()
             .for_each(|condition| condition.clone().split(&Op::And, &mut conditions));
         let (mut left_keys, mut right_keys, mut inequalities) =
             (Vec::new(), Vec::new(), Vec::new());
+        // Comparisons of floats come with a test for NaN.
+        conditions.retain(|condition| {
+            !condition
+                .bound()
+                .is_some_and(|(.., value)| value.float().is_nan())
+        });
         for condition in &conditions {
             match condition.comparison_between(&of_left, &of_right) {
                 Some((one, Comparison::Equal, other)) => {
@@ -121,7 +167,7 @@ impl<'a> Planner<'a> {
                 );
             }
         }
-        left.join(kind, right, on)
+        self.join_filled(left, kind, right, on)
     }
 
     /// Binds `ARRAY JOIN column [AS alias]`.

@@ -1,13 +1,19 @@
 //! ClickHouse's functions that have no equivalent in PostgreSQL.
 
-use super::{ANY, ARRAY, Call, Function, INT, TEXT, Takes, dates::field, function, json::member};
+pub(crate) mod patterns;
+mod values;
+
+use super::{
+    ANY, ARRAY, Call, FLOAT, Function, INT, TEXT, Takes, bounded, dates::field, function,
+    json::member,
+};
 use crate::{
     Error, Result,
-    Type::{Text, Timestamp},
+    Type::{Bool, Float64, Int16, Int64, Text, Timestamp},
     Value, json,
-    time::{DAY, Interval, civil, first_of},
+    time::{DAY, HOUR, Interval, civil, first_of},
 };
-use std::ops::Range;
+use std::{collections::BTreeSet, ops::Range};
 
 pub(super) const ALL: &[Function] = &[
     function(
@@ -18,18 +24,78 @@ pub(super) const ALL: &[Function] = &[
     ),
     function(
         ":start_of_interval",
-        &[Takes::Moment, super::INTERVAL],
+        &[Takes::Moment, super::INTERVAL, super::INTERVAL],
         Timestamp,
         start_of_interval,
     )
+    .optional(1)
     .typed_as(0),
     function(":byte_substring", &[TEXT, INT, INT], Text, |c| {
         let bytes = c.values[0].bytes();
-        Ok(String::from_utf8_lossy(&bytes[slice(c, bytes.len())])
-            .into_owned()
-            .into())
+        valid_text(&bytes[slice(c, bytes.len())])
     })
     .optional(1),
+    function(":byte_suffix", &[TEXT, INT], Text, |c| {
+        let bytes = c.values[0].bytes();
+        let count = usize::try_from(c.int(1).unsigned_abs()).map_or(bytes.len(), |count| count.min(bytes.len()));
+        valid_text(&bytes[if c.int(1) < 0 { count } else { bytes.len() - count }..])
+    }),
+    function(":byte_position", &[TEXT, TEXT], Int64, |c| {
+        Ok(c.text(0).find(&*c.text(1)).map_or(0, |offset| offset as i64 + 1).into())
+    }),
+    function(":ascii_lower", &[TEXT], Text, |c| Ok(Value::Text(c.values[0].bytes().to_ascii_lowercase()))),
+    function(":ascii_upper", &[TEXT], Text, |c| Ok(Value::Text(c.values[0].bytes().to_ascii_uppercase()))),
+    function(":unicode_upper", &[TEXT], Text, |c| Ok(c.text(0).to_uppercase().into())),
+    // The second argument names the function that needs it.
+    function(":ascii_only", &[TEXT, TEXT], Text, |c| {
+        if !c.values[0].bytes().is_ascii() {
+            return Err(Error::unsupported(format!("{} of text that is not ASCII", c.text(1))));
+        }
+        Ok(c.values[0].clone())
+    }),
+    function(":joined_strictly", &[TEXT, TEXT], Text, |c| {
+        let separator = c.values[0].bytes();
+        let parts: Vec<&[u8]> = c.values[1..].iter().map(Value::bytes).collect();
+        bounded(parts.iter().map(|part| part.len() + separator.len()).sum())?;
+        Ok(Value::Text(parts.join(separator)))
+    })
+    .repeating(),
+    function(":number_text", &[ANY], Text, |c| Ok(c.types[0].show_in_clickhouse(&c.values[0]).into())),
+    function(":float_quotient", &[FLOAT, FLOAT], Float64, |c| Ok((c.float(0) / c.float(1)).into())),
+    function(":round_scaled", &[Takes::Number, INT], Float64, |c| Ok(values::scaled(c, f64::round_ties_even))).typed_as(0),
+    function(":trunc_scaled", &[Takes::Number, INT], Float64, |c| Ok(values::scaled(c, f64::trunc))).typed_as(0),
+    // The planner chooses the result types of these ten.
+    function(":truncated_quotient", &[ANY, ANY], Int64, values::truncated_quotient),
+    function(":truncated_float", &[ANY], Int64, values::truncated_float),
+    function(":within_64_bits", &[ANY], Int64, values::within_64_bits),
+    function(":wrapped_integer", &[ANY, ANY, ANY], Int64, values::wrapped_integer),
+    function(":read_integer", &[TEXT], Int64, values::read_integer),
+    function(":parse_integer", &[TEXT, ANY, ANY], Int64, |c| Ok(values::parse_integer(c))).making_nulls(),
+    function(":parse_float", &[TEXT], Float64, |c| Ok(values::parse_float(c))).making_nulls(),
+    function(":parse_time", &[TEXT], Timestamp, values::parse_time).making_nulls(),
+    function(":json_number", &[TEXT], Float64, |c| Ok(values::json_number(c))).making_nulls(),
+    function(":without_default", &[ANY], Text, |c| match &c.values[0] {
+        Value::Null => Err(crate::ErrorKind::Unsupported.because(
+            "the default value of an Enum or of this type is not supported; convert the value with toString",
+        )),
+        value => Ok(value.clone()),
+    })
+    .taking_nulls(),
+    function(":json_raw", &[TEXT], Text, |c| values::compact_json(&c.text(0)).map(Value::from)),
+    function(":json_string", &[TEXT], Text, values::json_string).making_nulls(),
+    function(":json_flag", &[TEXT], Int16, |c| {
+        let text = c.text(0);
+        Ok(i64::from(text == "true" || text.parse::<i128>().is_ok_and(|number| number != 0)).into())
+    }),
+    // Unlike in PostgreSQL, a null element equals another.
+    function(":has_all", &[ARRAY, ARRAY], Bool, |c| {
+        let elements = BTreeSet::from_iter(c.list(0)?);
+        Ok(c.list(1)?.iter().all(|value| elements.contains(value)).into())
+    }),
+    function(":has_any", &[ARRAY, ARRAY], Bool, |c| {
+        let elements = BTreeSet::from_iter(c.list(0)?);
+        Ok(c.list(1)?.iter().any(|value| elements.contains(value)).into())
+    }),
     function(":char_substring", &[TEXT, INT, INT], Text, |c| {
         let letters: Vec<char> = c.text(0).chars().collect();
         Ok(letters[slice(c, letters.len())]
@@ -87,7 +153,7 @@ pub(super) const ALL: &[Function] = &[
     .optional(1)
     .repeating()
     .making_nulls(),
-    function(":json_length", &[TEXT], crate::Type::Int64, |c| {
+    function(":json_length", &[TEXT], Int64, |c| {
         let text = c.text(0);
         let length = json::elements(&text)
             .map(|elements| elements.len())
@@ -95,6 +161,13 @@ pub(super) const ALL: &[Function] = &[
         Ok((length.unwrap_or(0) as i64).into())
     }),
 ];
+
+fn valid_text(bytes: &[u8]) -> Result<Value> {
+    match str::from_utf8(bytes) {
+        Ok(text) => Ok(text.into()),
+        Err(_) => super::invalid("the result would split a UTF-8 character; use substringUTF8"),
+    }
+}
 
 /// Returns the range that an offset and a length select. Either counts from the end if it is negative.
 fn slice(call: &Call, size: usize) -> Range<usize> {
@@ -135,37 +208,35 @@ fn query_string(url: &str) -> &str {
     before_fragment.split_once('?').unwrap_or_default().1
 }
 
+/// Rounds a time down to a multiple of an interval. The origin depends on the unit, which is the optional third argument.
 fn start_of_interval(call: &mut Call) -> Result<Value> {
+    const FIRST_MONDAY: i64 = 4 * DAY;
     let time = call.int(0);
+    let step = Interval::unpack(call.values[1].int());
+    let unit = call
+        .values
+        .get(2)
+        .map_or(step, |unit| Interval::unpack(unit.int()));
     let (year, month, _) = civil(time.div_euclid(DAY));
     let floor = |count: i64, step: i64| count - count.rem_euclid(step);
-    Ok(match Interval::unpack(call.values[1].int()) {
-        Interval {
-            months: months @ 1..,
-            micros: 0,
-        } if months % 12 == 0 => first_of(floor(year, i64::from(months / 12)), 1) * DAY,
-        Interval {
-            months: months @ 1..,
-            micros: 0,
-        } => {
-            first_of(
-                1900,
-                floor((year - 1900) * 12 + month - 1, months.into()) + 1,
-            ) * DAY
+
+    let start = match (i64::from(step.months), step.micros) {
+        (months @ 1.., 0) if unit.months == 12 => {
+            first_of(floor(year, (months / 12).max(1)), 1) * DAY
         }
-        Interval {
-            months: 0,
-            micros: step @ ..DAY,
-        } if step > 0 && step % crate::time::HOUR == 0 => {
-            floor(time, DAY) + floor(time.rem_euclid(DAY), step)
+        (months @ 1.., 0) => {
+            first_of(1900, floor((year - 1900) * 12 + month - 1, months) + 1) * DAY
         }
-        Interval {
-            months: 0,
-            micros: step @ 1..,
-        } => floor(time, step),
+        (0, micros @ 1..) if unit.micros == 7 * DAY => {
+            floor(time - FIRST_MONDAY, micros) + FIRST_MONDAY
+        }
+        (0, micros @ 1..) if unit.micros == HOUR => {
+            floor(time, DAY) + floor(time.rem_euclid(DAY), micros)
+        }
+        (0, micros @ 1..) => floor(time, micros),
         _ => return super::invalid("toStartOfInterval requires a positive interval of one unit"),
-    }
-    .into())
+    };
+    Ok(start.into())
 }
 
 fn format_date_time(call: &mut Call) -> Result<Value> {

@@ -5,8 +5,10 @@ use sqlparser::{
     ast::{Join, JoinOperator},
     tokenizer::{Token, TokenWithSpan},
 };
+use std::collections::BTreeSet;
 
 /// The quote that marks the name of a `WITH` query as that of a scalar: `WITH 2 AS k` becomes `WITH [k] AS (SELECT 2)`.
+/// In `FROM`, it marks a table that `FINAL` follows: `t FINAL` becomes `[t]`.
 pub(crate) const SCALAR_QUOTE: char = '[';
 
 /// Which of the matching rows a join keeps.
@@ -59,16 +61,96 @@ pub(super) fn rewrite(tokens: Tokens) -> Tokens {
                 rewritten.push(first.clone());
             }
             Token::RParen => rewritten.push(like(closers.pop().unwrap_or(Token::RParen))),
-            // Rows are always read as if they were merged.
-            token if is_word(token, "FINAL") && follows_table(&rewritten) => {}
+            token
+                if is_word(token, "FINAL")
+                    && let Some(start) = start_of_table(&rewritten) =>
+            {
+                if let Token::Word(name) = &rewritten[start].token {
+                    rewritten[start].token = Token::make_word(&name.value, Some(SCALAR_QUOTE));
+                }
+            }
             token if is_word(token, "JOIN") => {
                 mark_join(&mut rewritten);
                 rewritten.push(first.clone());
             }
+            // Without `DISTINCT`, they keep duplicates.
+            token
+                if (is_word(token, "INTERSECT") || is_word(token, "EXCEPT"))
+                    && starts_query(after) =>
+            {
+                rewritten.extend([first.clone(), like(Token::make_keyword("ALL"))]);
+            }
             _ => rewritten.push(first.clone()),
         }
     }
-    with_scalars(&rewritten)
+    with_scalars(&with_limited_operands(&rewritten))
+}
+
+fn starts_query(tokens: &[TokenWithSpan]) -> bool {
+    let mut tokens = tokens
+        .iter()
+        .skip_while(|token| token.token == Token::LParen);
+    tokens
+        .next()
+        .is_some_and(|first| is_word(&first.token, "SELECT") || is_word(&first.token, "WITH"))
+}
+
+/// Encloses the last `SELECT` of a set operation in parentheses if it has a `LIMIT` or `OFFSET`, which applies only to it.
+fn with_limited_operands(tokens: &[TokenWithSpan]) -> Tokens {
+    #[derive(Default)]
+    struct Level {
+        follows_operator: bool,
+        /// The index of the `SELECT` after the operator.
+        operand: Option<usize>,
+        is_limited: bool,
+    }
+
+    let mut opening = BTreeSet::new();
+    let mut closing = BTreeSet::new();
+    let mut close = |level: Level, end: usize| {
+        if let Some(start) = level.operand.filter(|_| level.is_limited) {
+            opening.insert(start);
+            closing.insert(end - 1);
+        }
+    };
+    let mut level = Level::default();
+    let mut outer = Vec::new();
+    for (index, TokenWithSpan { token, .. }) in tokens.iter().enumerate() {
+        let is = |words: &[&str]| words.iter().any(|word| is_word(token, word));
+        let next = tokens.get(index + 1).map(|next| &next.token);
+        match token {
+            Token::LParen => outer.push(std::mem::take(&mut level)),
+            Token::RParen => close(
+                std::mem::replace(&mut level, outer.pop().unwrap_or_default()),
+                index,
+            ),
+            Token::SemiColon => close(std::mem::take(&mut level), index),
+            _ if level.is_limited && is(&["SETTINGS", "FORMAT"]) => {
+                close(std::mem::take(&mut level), index)
+            }
+            _ if is(&["UNION", "INTERSECT", "EXCEPT"]) => {
+                close(std::mem::take(&mut level), index);
+                level.follows_operator = true;
+            }
+            _ if level.follows_operator && is(&["SELECT"]) => level.operand = Some(index),
+            _ if is(&["LIMIT", "OFFSET"])
+                && matches!(next, Some(Token::Number(..) | Token::LParen)) =>
+            {
+                level.is_limited = true;
+            }
+            _ => {}
+        }
+    }
+    close(level, tokens.len());
+
+    let mut rewritten = Tokens::with_capacity(tokens.len());
+    for (index, token) in tokens.iter().enumerate() {
+        let like = |parenthesis| TokenWithSpan::new(parenthesis, token.span);
+        rewritten.extend(opening.contains(&index).then(|| like(Token::LParen)));
+        rewritten.push(token.clone());
+        rewritten.extend(closing.contains(&index).then(|| like(Token::RParen)));
+    }
+    rewritten
 }
 
 fn ends_operand(tokens: &[TokenWithSpan]) -> bool {
@@ -83,8 +165,8 @@ fn ends_operand(tokens: &[TokenWithSpan]) -> bool {
     })
 }
 
-/// Returns whether the tokens end with a table and its optional alias.
-fn follows_table(tokens: &[TokenWithSpan]) -> bool {
+/// Returns the index of the table's name, if the tokens end with a table and its optional alias.
+fn start_of_table(tokens: &[TokenWithSpan]) -> Option<usize> {
     let is_start =
         |token: &TokenWithSpan| is_word(&token.token, "FROM") || is_word(&token.token, "JOIN");
     let is_part = |token: &TokenWithSpan| matches!(token.token, Token::Word(_) | Token::Period);
@@ -94,16 +176,16 @@ fn follows_table(tokens: &[TokenWithSpan]) -> bool {
         .take(7)
         .take_while(|token| is_part(token))
         .position(is_start);
-    let table = &tokens[tokens.len() - length.unwrap_or(0)..];
+    let start = tokens.len() - length?;
+    let table = &tokens[start..];
     let is_clause = |token: &TokenWithSpan| {
         ["WHERE", "PREWHERE", "BY", "ON", "USING", "AND", "OR", "NOT"]
             .iter()
             .any(|word| is_word(&token.token, word))
     };
-    !table.iter().any(is_clause)
-        && table
-            .last()
-            .is_some_and(|last| last.token != Token::Period && !is_word(&last.token, "AS"))
+    let last = &table.last()?.token;
+    (!table.iter().any(is_clause) && *last != Token::Period && !is_word(last, "AS"))
+        .then_some(start)
 }
 
 /// Replaces the words before `JOIN`. See [`Strictness`].

@@ -2,7 +2,7 @@
 
 use super::{Dialect, Reader, type_of};
 use crate::{
-    Command, Error, ErrorKind, Field, Name, Result, SqlType, Statement, Type,
+    Command, Error, ErrorKind, Field, Name, Result, SqlType, Statement, Subtype, Type,
     command::{
         ColumnOptions, Constraint, Identity, KeyKind, Lifetime, SequenceOptions, TableChange,
         TableOptions,
@@ -11,7 +11,7 @@ use crate::{
     time::Interval,
 };
 use sqlparser::{
-    ast::{Expr, SetExpr},
+    ast::{DataType, EnumMember, Expr, SetExpr},
     tokenizer::Token,
 };
 
@@ -358,17 +358,16 @@ impl Reader<'_> {
         let is_clickhouse = self.dialect == Dialect::ClickHouse;
         if self.takes("ENGINE") {
             self.engine(options)?;
-        } else if self.takes("ORDER BY") || self.takes("PRIMARY KEY") {
-            let is_empty = self.parser.consume_tokens(&[Token::LParen, Token::RParen]);
-            let keys = if is_empty {
-                Vec::new()
-            } else {
-                self.list(|reader| Ok(reader.parser.parse_expr()?))?
-            };
-            create.sort_by = self.sorting_key(keys)?;
+        } else if self.takes("ORDER BY") {
+            create.sort_by = self.sorting_clause()?;
+        } else if self.takes("PRIMARY KEY") {
+            // Beside `ORDER BY`, it only selects the columns of ClickHouse's index.
+            let key = self.sorting_clause()?;
+            if create.sort_by.is_empty() {
+                create.sort_by = key;
+            }
         } else if is_clickhouse && self.takes("PARTITION BY") {
-            // Ignored: partitions do not affect results, and zone maps skip the same rows.
-            self.parser.parse_expr()?;
+            options.partition_by = self.partition_key()?;
         } else if is_clickhouse && self.takes("TTL") {
             options.ttl = Some(self.with_text(|reader| Ok(reader.parser.parse_expr()?))?.1);
             self.takes("DELETE");
@@ -411,6 +410,31 @@ impl Reader<'_> {
             _ => return Err(Error::unsupported(format!("table engine {engine}"))),
         }
         Ok(())
+    }
+
+    /// Parses a partition key, and returns it as a list of expressions without parentheses.
+    fn partition_key(&mut self) -> Result<Option<String>> {
+        self.takes("tuple");
+        if self.parser.consume_tokens(&[Token::LParen, Token::RParen]) {
+            return Ok(None);
+        }
+
+        let (key, text) = self.with_text(|reader| Ok(reader.parser.parse_expr()?))?;
+        let list = text
+            .strip_prefix('(')
+            .and_then(|text| text.strip_suffix(')'));
+        Ok(Some(match (key, list) {
+            (Expr::Tuple(_), Some(list)) => list.to_owned(),
+            _ => text,
+        }))
+    }
+
+    fn sorting_clause(&mut self) -> Result<Vec<String>> {
+        if self.parser.consume_tokens(&[Token::LParen, Token::RParen]) {
+            return Ok(Vec::new());
+        }
+        let keys = self.list(|reader| Ok(reader.parser.parse_expr()?))?;
+        self.sorting_key(keys)
     }
 
     fn sorting_key(&self, keys: impl IntoIterator<Item = Expr>) -> Result<Vec<String>> {
@@ -462,6 +486,7 @@ impl Reader<'_> {
             ("bigserial", Type::Int64),
             ("serial8", Type::Int64),
         ];
+        let labels = self.peek_enum_labels();
         let (ty, is_nullable) = match serials.into_iter().find(|(serial, _)| self.takes(serial)) {
             Some((_, ty)) => {
                 options.identity = Some((Identity::Serial, SequenceOptions::default()));
@@ -506,7 +531,8 @@ impl Reader<'_> {
                 .because("an identity column must have an integer type and no DEFAULT"));
         }
         if self.dialect == Dialect::ClickHouse && !nullable {
-            default = default.or_else(|| zero(ty).map(|zero| format!("'{zero}'")));
+            default =
+                default.or_else(|| labels.first().map(String::as_str).or(zero(ty)).map(literal));
         }
         let field = Field {
             name,
@@ -516,8 +542,25 @@ impl Reader<'_> {
         Ok((ColumnDefinition { field, default }, options))
     }
 
+    /// Returns the labels of the enum type that comes next, if one does.
+    fn peek_enum_labels(&mut self) -> Vec<String> {
+        let start = self.parser.index();
+        let written = self.parser.parse_data_type();
+        while self.parser.index() > start {
+            self.parser.prev_token();
+        }
+        let labels = written.ok().and_then(|written| enum_labels(&written));
+        labels.unwrap_or_default()
+    }
+
     pub(super) fn column_type(&mut self) -> Result<(SqlType, bool)> {
-        type_of(&self.parser.parse_data_type()?)
+        let written = self.parser.parse_data_type()?;
+        let (mut ty, is_nullable) = type_of(&written)?;
+        if let Some(labels) = enum_labels(&written) {
+            let is_alphabetical = labels.is_sorted();
+            ty.subtype = Subtype::Enum { is_alphabetical };
+        }
+        Ok((ty, is_nullable))
     }
 
     /// Parses the expression after `DEFAULT`, which ends before `NOT NULL`.
@@ -557,11 +600,39 @@ pub(super) fn without_columns(name: Name, if_there: IfThere) -> Create {
     }
 }
 
+/// Returns the labels of an enum type, in the order of their numbers.
+fn enum_labels(written: &DataType) -> Option<Vec<String>> {
+    let members = match written {
+        DataType::Nullable(inner) => return enum_labels(inner),
+        DataType::Enum(members, _) => members,
+        _ => return None,
+    };
+
+    let mut number = 0_i64;
+    let mut numbered = Vec::new();
+    for member in members {
+        let (EnumMember::Name(label) | EnumMember::NamedValue(label, _)) = member;
+        number = match member {
+            EnumMember::Name(_) => number.saturating_add(1),
+            EnumMember::NamedValue(_, value) => value.to_string().parse().unwrap_or(number),
+        };
+        numbered.push((number, label.clone()));
+    }
+    numbered.sort();
+    Some(numbered.into_iter().map(|(_, label)| label).collect())
+}
+
+/// Quotes text for a stored expression, which has PostgreSQL's syntax.
+fn literal(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "''"))
+}
+
 /// Returns the default value that ClickHouse uses for an omitted column.
 pub(crate) fn zero(ty: SqlType) -> Option<&'static str> {
     match ty.ty {
         _ if ty.subtype.is_composite() => Some("{}"),
         Type::Text | Type::Bytes => Some(""),
+        Type::Uuid => Some("00000000-0000-0000-0000-000000000000"),
         Type::Date | Type::Timestamp | Type::TimestampTz => Some("1970-01-01"),
         _ => (ty.ty.is_number() || ty.ty == Type::Bool).then_some("0"),
     }
