@@ -93,6 +93,7 @@ impl Separated {
                     b'\n' => out.extend(b"\\n"),
                     b'\r' => out.extend(b"\\r"),
                     b'\t' => out.extend(b"\\t"),
+                    0 if self.spelling == Spelling::ClickHouse => out.extend(b"\\0"),
                     b'\'' if self.spelling == Spelling::ClickHouse => out.extend(b"\\'"),
                     _ if *byte == b'\\' || *byte == self.delimiter => out.extend([b'\\', *byte]),
                     _ => out.push(*byte),

@@ -122,7 +122,7 @@ impl Planner<'_> {
 
     /// Converts values to their common type.
     pub(super) fn unify(&mut self, values: Vec<Expr>) -> Result<Vec<Expr>> {
-        let values = self.with_flags_as_bool(values);
+        let values = self.with_narrow_types(values);
         let ty = self.common_type(values.iter())?;
         values
             .into_iter()

@@ -253,7 +253,7 @@ impl<'a> Planner<'a> {
                 expr: bound.columns[place].1.into(),
                 ..key
             })
-            .map(|key| self.with_nan_last(key))
+            .map(|key| self.in_dialect_order(key))
             .collect();
         let has_more = bound.columns.len() > shown;
         bound.columns.truncate(shown);
