@@ -9,6 +9,7 @@ import gzip
 import http.client
 import json
 import math
+import re
 import socket
 import subprocess
 import sys
@@ -90,7 +91,7 @@ def is_same_value(one: str, other: str) -> bool:
 
 
 def is_same(one: str, other: str) -> bool:
-    values = [rows.replace("\n", "\t\n\t").split("\t") for rows in (one, other)]
+    values = [re.split(r"([\t\n,\[\]])", rows) for rows in (one, other)]
     return len(values[0]) == len(values[1]) and all(map(is_same_value, *values))
 
 

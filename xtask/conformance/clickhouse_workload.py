@@ -52,6 +52,9 @@ INSERT INTO typed (id, d, p, i) VALUES (1, 1.12345678901234567891, -1.999, 2.7),
 INSERT INTO typed (id, p, i, b) SELECT 3, d / 7, f, i > 0 FROM t WHERE id = 3
 ALTER TABLE typed UPDATE p = p * 1.1, i = i / 2 WHERE id > 1 SETTINGS mutations_sync = 1
 SELECT * FROM typed ORDER BY id
+CREATE TABLE times (at DateTime) ENGINE = MergeTree ORDER BY at
+INSERT INTO times VALUES ('2025-01-05T12:00:00+02:00')
+SELECT * FROM times
 CREATE TABLE sums (big UInt8, total Float64) ENGINE = MergeTree ORDER BY big
 CREATE MATERIALIZED VIEW to_sums TO sums AS SELECT i > 1 AS big, sumIf(i, i < 5) * 0.1 AS total FROM typed GROUP BY big
 INSERT INTO typed (id, i) VALUES (4, 1), (5, 9)
@@ -90,6 +93,15 @@ a[1]; a[-1]; a[9]; l[2]; m['k']; m['x']; position('b' IN w); substring(s FROM 2 
 extract(second FROM at); extract(epoch FROM at); extract(week FROM day); extract(year FROM day); ceil(f); floor(d); overlay(w PLACING 'x' FROM 3)
 at - toDateTime(day); (at - toDateTime(day)) / 7; day - toDate(at); at + 90; day - 1; at > day; day + INTERVAL '1 month'; day + INTERVAL '1 day 2 hours'
 e = 'low'; e < 'low'; z < 'b'; toString(e); (SELECT max(i) FROM r WHERE 0); (SELECT i FROM r WHERE 0); EXISTS (SELECT 1 FROM r); o IS DISTINCT FROM 2
+at > '2025-01-06T00:30:00+02:00'; at IN ('2024-12-30 00:00:00'); day = '2025-01-05'; day IN ('2025-01-05'); DATE '2025-01-05'
+k < toUUID('00000000-0000-0000-0000-000000000002'); row_number() OVER (ORDER BY k, id); a = [2]; a || [1]; (i, s) < (25, 'z')
+TIMESTAMP '2025-01-05 10:00:00' + INTERVAL 1 DAY; INTERVAL 1 DAY + day; toYear(at) / 100; toUnixTimestamp(at) / 7; sum(u) OVER () / 7
+if(b, g, 70000); if(b, 1, b); if(b, b, 1); i = '25'; d > '1.255'; d < 1.251; 1.25 = d; d IN (1.250, 100); d * 100 / 7; 10 / d; u / 7; (u + 1) / 7
+round(d / 3, 1); round(i, -1); round(u / 7); toString(d * d); toInt32(d); intDiv(u, 2) - 9; u % 7 / 2; abs(u) / 7; greatest(u, 5) / 7
+toUInt64(i * i) / 7; if(b, u, 0) / 7; toUInt8(b); length(s) / 2; coalesce(n, s) || 'x'; nullIf(f, 2.5); nullIf(i > 0, 1); b = 1; b IN (1)
+protocol('mailto:a@b'); protocol('/a?u=http://b'); path('http://a.b?x=/y'); queryString('a#b?c'); domain('http://a.b./')
+extractURLParameter('a?x=1#k=2', 'k'); JSONExtractInt('{"a": 5, "a": 6}', 'a'); JSONExtractInt('{"a": 5, "b": x}', 'a'); 0b101; 1_000; 010
+toInt32(n); toFloat64(n); CAST(s AS Nullable(Float64)); CAST(o AS Nullable(String)); toDate(toDate(at)) - 1; -i % 3; - -i; f * -1
 u - 10; u * 18446744073709551615; 18446744073709551615 - u; toString(i > 0); toString(0/0); toString([f]); d = 1.25; g = 0.1; multiIf(o = 2, 1, b, 2, 3)
 """
 WINDOWS = """row_number(); rank(); dense_rank(); percent_rank(); cume_dist(); ntile(2); lag(i); lag(s); lead(o); lag(i, 1, o); lag(day, 2)
@@ -126,6 +138,24 @@ SELECT id FROM t ORDER BY z, id
 SELECT e, count() FROM t GROUP BY e ORDER BY 2
 SELECT id FROM t ORDER BY n DESC, k
 SELECT id FROM t ORDER BY a
+SELECT DISTINCT k FROM t ORDER BY k
+SELECT argMax(id, k) FROM t WHERE id < 3
+SELECT sumIf(m['k'], id > 9), maxIf(a[1] + 1, id > 9), sumIf(length(l[1]), id > 9) FROM t
+SELECT sum(u) / 7, max(u) / 7, sum(d) / count(), sum(i) / sum(d), avg(u), sum(u) - 100 FROM t
+SELECT sumIf(i, id > 9) / sumIf(i, id > 8), round(100.0 * countIf(b) / count(), 1) FROM t
+SELECT i + 1 AS i, i * 2 AS j FROM t WHERE j > 0 ORDER BY j
+SELECT toDate(at) AS day, count() FROM t WHERE day > '2025-01-01' GROUP BY day ORDER BY day
+SELECT count(), 5 FROM t WHERE 0 GROUP BY 2
+SELECT count() FROM t WHERE 0 GROUP BY ROLLUP(s)
+SELECT count(r.id), sum(r.i), countIf(r.s = '') FROM t LEFT JOIN r USING (id)
+SELECT id, i FROM t AS x FULL JOIN r USING (id, i) ORDER BY id
+SELECT t.id FROM t JOIN r ON t.o = r.o ORDER BY 1
+SELECT t.id, r.id FROM t, r WHERE t.f > r.f ORDER BY 1, 2
+SELECT count() FROM t ANY INNER JOIN r ON t.i = r.i
+SELECT id FROM t WHERE i NOT IN (SELECT o FROM r) ORDER BY id
+SELECT id FROM t WHERE NOT (o IN (SELECT id FROM r)) ORDER BY id
+SELECT flag FROM (SELECT i > 0 AS flag FROM t) WHERE flag ORDER BY flag
+SELECT sum(f) OVER (ORDER BY i RANGE BETWEEN 40 PRECEDING AND CURRENT ROW) FROM t ORDER BY id
 SELECT id FROM t ORDER BY id LIMIT 1 BY b
 SELECT id FROM t ORDER BY id LIMIT 1, 1
 SELECT count() FROM (SELECT id FROM t UNION ALL SELECT id FROM r LIMIT 1)
@@ -194,6 +224,9 @@ def queries(spellings: dict[str, str], seed: int) -> Iterator[str]:
 
     arguments = [*"i u o f g d b s n day at k e z".split(), "o, id", "s, o", "i, f", "f, o"]
     for name, values in itertools.product(listed("aggregates.rs", "WITH_DEFAULT", "WITH_NAN", "OTHERS"), arguments):
+        # The manual lists this difference: ClickHouse accumulates these in 32 bits.
+        if values == "g" and name.startswith(("var", "stddev")):
+            continue
         name = spellings.get(name, name)
         yield from (f"SELECT {name}({values}) FROM t WHERE id < {limit}" for limit in [1, 2, 4])
         yield f"SELECT {name}If({values}, id = 2) FROM t GROUP BY b ORDER BY b"

@@ -38,7 +38,8 @@ fn is_same_value(one: &str, other: &str) -> bool {
 }
 
 fn is_same(one: &str, other: &str) -> bool {
-    let [one, other] = [one, other].map(|rows| Vec::from_iter(rows.split(['\t', '\n'])));
+    let [one, other] =
+        [one, other].map(|rows| Vec::from_iter(rows.split(['\t', '\n', '[', ',', ']'])));
     one.len() == other.len()
         && one
             .iter()

@@ -206,6 +206,7 @@ impl<'a> Planner<'a> {
             number: None,
             is_outer,
         }));
+        self.mark_as_element(&element.into());
         let expr = if is_outer {
             self.or_zero(element.into())?
         } else {

@@ -3,10 +3,7 @@
 pub(crate) mod patterns;
 mod values;
 
-use super::{
-    ANY, ARRAY, Call, FLOAT, Function, INT, TEXT, Takes, bounded, dates::field, function,
-    json::member,
-};
+use super::{ANY, ARRAY, Call, FLOAT, Function, INT, TEXT, Takes, bounded, dates::field, function};
 use crate::{
     Error, Result,
     Type::{Bool, Float64, Int16, Int64, Text, Timestamp},
@@ -62,6 +59,13 @@ pub(super) const ALL: &[Function] = &[
     .repeating(),
     function(":number_text", &[ANY], Text, |c| Ok(c.types[0].show_in_clickhouse(&c.values[0]).into())),
     function(":float_quotient", &[FLOAT, FLOAT], Float64, |c| Ok((c.float(0) / c.float(1)).into())),
+    function(":float_remainder", &[FLOAT, FLOAT], Float64, |c| {
+        Ok((c.float(0) - (c.float(0) / c.float(1)).trunc() * c.float(1)).into())
+    }),
+    function(":uuid_order", &[ANY], Text, |c| {
+        let (first, second) = c.values[0].bytes().split_at_checked(19).unwrap_or_default();
+        Ok(Value::Text([second, first].concat()))
+    }),
     function(":round_scaled", &[Takes::Number, INT], Float64, |c| Ok(values::scaled(c, f64::round_ties_even))).typed_as(0),
     function(":trunc_scaled", &[Takes::Number, INT], Float64, |c| Ok(values::scaled(c, f64::trunc))).typed_as(0),
     // The planner chooses the result types of these ten.
@@ -110,9 +114,7 @@ pub(super) const ALL: &[Function] = &[
     })
     .optional(1)
     .typed_as(0),
-    function("protocol", &[TEXT], Text, |c| {
-        Ok(c.text(0).split_once("://").unwrap_or_default().0.into())
-    }),
+    function("protocol", &[TEXT], Text, |c| Ok(protocol(&c.text(0)).into())),
     function("domain", &[TEXT], Text, |c| Ok(domain(&c.text(0)).into())),
     function("domainwithoutwww", &[TEXT], Text, |c| {
         let url = c.text(0);
@@ -121,34 +123,24 @@ pub(super) const ALL: &[Function] = &[
             .unwrap_or(domain(&url))
             .into())
     }),
-    function("path", &[TEXT], Text, |c| {
-        Ok(split_url(&c.text(0)).1.split(['?', '#']).next().into())
-    }),
+    function("path", &[TEXT], Text, |c| Ok(path(&c.text(0)).into())),
     function("querystring", &[TEXT], Text, |c| {
         Ok(query_string(&c.text(0)).into())
     }),
     function("extracturlparameter", &[TEXT, TEXT], Text, |c| {
         let url = c.text(0);
-        let mut parameters = query_string(&url)
-            .split('&')
-            .filter_map(|pair| pair.split_once('='));
-        Ok(parameters
-            .find(|(name, _)| *name == c.text(1))
-            .unwrap_or_default()
-            .1
-            .into())
+        let rest = url.split_once(['?', '#']).unwrap_or_default().1;
+        let mut parameters = rest.split(['?', '&', '#']).filter_map(|pair| pair.split_once('='));
+        Ok(parameters.find(|(name, _)| *name == c.text(1)).unwrap_or_default().1.into())
     }),
-    // Indexes start at 1. The result is null if the text is not JSON or lacks the path.
+    // The result is null if the text is not JSON or lacks the path.
     function(":json_find", &[TEXT, ANY], Text, |c| {
         let text = c.text(0);
-        let found = c.values[1..]
-            .iter()
-            .try_fold(text.trim_ascii(), |json, key| match key {
-                Value::Int(0) => None,
-                Value::Int(place @ 1..) => member(json, &Value::Int(place - 1)),
-                key => member(json, key),
-            });
-        Ok(found.into())
+        let is_json = |list: &str| json::elements(list).is_some_and(|values| values.len() == 1);
+        if c.values.len() == 1 && !is_json(&format!("[{text}]")) {
+            return Ok(Value::Null);
+        }
+        Ok(c.values[1..].iter().try_fold(text.trim_ascii(), json_member).into())
     })
     .optional(1)
     .repeating()
@@ -186,26 +178,67 @@ fn slice(call: &Call, size: usize) -> Range<usize> {
     start as usize..end.clamp(start, size) as usize
 }
 
-/// Splits a URL into its authority and the rest.
-fn split_url(url: &str) -> (&str, &str) {
-    let rest = url
-        .split_once("//")
-        .filter(|(scheme, _)| !scheme.contains(['/', '?']))
-        .map_or(url, |(_, rest)| rest);
-    rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()))
+/// Returns the first member with a name, or the member or element at an index, which starts at 1 or counts from the end.
+fn json_member<'j>(json: &'j str, key: &Value) -> Option<&'j str> {
+    let Value::Int(index) = key else {
+        let mut members = json::members(json)?.into_iter();
+        return members
+            .find(|(name, _)| name.as_bytes() == key.bytes())
+            .map(|(_, value)| value);
+    };
+    let values = json::elements(json).or_else(|| {
+        Some(
+            json::members(json)?
+                .into_iter()
+                .map(|(_, value)| value)
+                .collect(),
+        )
+    })?;
+    let index = if *index < 0 {
+        values.len() as i128 + index
+    } else {
+        index - 1
+    };
+    values.get(usize::try_from(index).ok()?).copied()
 }
 
+fn protocol(url: &str) -> &str {
+    let (scheme, rest) = url.split_once(':').unwrap_or_default();
+    let is_scheme = scheme
+        .chars()
+        .all(|letter| letter.is_ascii_alphanumeric() || "+-.".contains(letter));
+    // A digit starts a port.
+    let has_rest = rest.starts_with(|first: char| !first.is_ascii_digit());
+    if is_scheme && has_rest { scheme } else { "" }
+}
+
+/// Returns the host. As in ClickHouse, it ends at the first colon, so a URL with a password has none.
 fn domain(url: &str) -> &str {
-    let host = split_url(url).0.rsplit('@').next().unwrap_or_default();
-    host.split(':')
-        .next()
-        .filter(|host| host.contains('.') && !host.contains(' '))
-        .unwrap_or_default()
+    let after_scheme = url
+        .split_once("//")
+        .filter(|(scheme, _)| !scheme.contains(['/', '?']));
+    let rest = after_scheme.map_or(url, |(_, rest)| rest);
+    let authority = rest.split([':', '/', '?', '#']).next().unwrap_or_default();
+    let host = authority.rsplit('@').next().unwrap_or_default();
+    if host.contains('.') && !host.ends_with('.') && !host.contains(' ') {
+        host
+    } else {
+        ""
+    }
+}
+
+fn path(url: &str) -> &str {
+    let from_slash = |text: &'_ str| text.find('/').unwrap_or(text.len());
+    let mut rest = &url[from_slash(url)..];
+    if let Some(host) = rest.strip_prefix("//") {
+        rest = &host[from_slash(host)..];
+    }
+    rest.split(['?', '#']).next().unwrap_or_default()
 }
 
 fn query_string(url: &str) -> &str {
-    let before_fragment = url.split('#').next().unwrap_or_default();
-    before_fragment.split_once('?').unwrap_or_default().1
+    let rest = url.split_once('?').unwrap_or_default().1;
+    rest.split('#').next().unwrap_or_default()
 }
 
 /// Rounds a time down to a multiple of an interval. The origin depends on the unit, which is the optional third argument.
@@ -241,10 +274,12 @@ fn start_of_interval(call: &mut Call) -> Result<Value> {
 
 fn format_date_time(call: &mut Call) -> Result<Value> {
     let (format, mut result) = (call.text(1), String::new());
-    let format = format
-        .replace("%F", "%Y-%m-%d")
-        .replace("%T", "%H:%i:%S")
-        .replace("%R", "%H:%i");
+    let expand = |part: &str| {
+        part.replace("%F", "%Y-%m-%d")
+            .replace("%T", "%H:%i:%S")
+            .replace("%R", "%H:%i")
+    };
+    let format = Vec::from_iter(format.split("%%").map(expand)).join("%%");
     let mut letters = format.chars();
     while let Some(letter) = letters.next() {
         let name = match (letter == '%').then(|| letters.next()) {

@@ -9,11 +9,11 @@ use super::{
         scope::Entry,
     },
     calls::is_listed,
-    expr::{flag, is_decimal, is_not_nan, nan},
+    expr::{is_decimal, is_not_nan, nan, sortable},
 };
 use crate::{
     Result, Subtype, Type, Value,
-    expr::{Arithmetic, Comparison, Expr, Op},
+    expr::{Arithmetic, Comparison, Expr, Kind, Op},
     parse::zero,
     plan::SortKey,
     types::power,
@@ -24,12 +24,15 @@ use sqlparser::ast;
 const WITH_DEFAULT: &str = "any any_value argmax argmin bool_and bool_or max max_by min min_by quantileexact string_agg sum";
 /// The aggregates that give NaN for too few rows.
 const WITH_NAN: &str = "avg corr covar_pop covar_samp median quantile stddev stddev_pop stddev_samp stddevpop stddevsamp \
-    var_pop var_samp varpop varsamp";
+    regr_intercept regr_r2 regr_slope var_pop var_samp varpop varsamp";
 /// The other aggregates of ClickHouse, and after `uniqexact`, those that it lacks.
-const OTHERS: &str = "array_agg count grouparray groupuniqarray quantiles regr_intercept regr_r2 regr_slope uniq uniqexact \
+const OTHERS: &str = "array_agg count grouparray groupuniqarray quantiles uniq uniqexact \
     approx_count_distinct arg_max arg_min every json_agg json_object_agg jsonb_agg jsonb_object_agg mode percentile_cont \
     percentile_disc quantile_cont quantile_disc variance";
 const WINDOW_FUNCTIONS: &str = "cume_dist dense_rank first_value lag last_value lead nth_value ntile percent_rank rank row_number";
+
+/// The end of the name, in a plan, of a column that holds the elements of an array.
+const ELEMENT_SUFFIX: &str = "[]";
 
 /// Returns whether the dialect accepts an aggregate with this lowercase name, which may end in `If`.
 pub(super) fn is_aggregate(name: &str) -> bool {
@@ -40,7 +43,7 @@ pub(super) fn is_aggregate(name: &str) -> bool {
         .any(|list| is_listed(list, bare.unwrap_or(name)))
 }
 
-fn negated(number: Expr) -> Expr {
+pub(super) fn negated(number: Expr) -> Expr {
     let ty = number.ty;
     let operands = vec![
         number.cast(Type::Float64),
@@ -79,7 +82,9 @@ impl<'a> Planner<'a> {
         arguments: Vec<Expr>,
         over: &mut Over,
     ) -> Result<Expr> {
-        let is_nullable = arguments.iter().any(|argument| argument.nullable);
+        let is_nullable = arguments
+            .iter()
+            .any(|argument| self.is_declared_nullable(argument));
         let result = self.aggregate_or_null(name, &arguments, over)?;
         if self.is_on("aggregate_functions_null_for_empty") {
             return Ok(result);
@@ -108,6 +113,29 @@ impl<'a> Planner<'a> {
         }
     }
 
+    /// Records that a column holds the elements of an array.
+    pub(super) fn mark_as_element(&mut self, element: &Expr) {
+        if let Some(id) = element.column() {
+            self.names[id] += ELEMENT_SUFFIX;
+        }
+    }
+
+    /// Returns whether the type of a value is `Nullable`. Any array can hold nulls here, but its type says otherwise.
+    fn is_declared_nullable(&self, value: &Expr) -> bool {
+        match &value.kind {
+            _ if !value.nullable => false,
+            Kind::Column(id) => !self.names[*id].ends_with(ELEMENT_SUFFIX),
+            Kind::Call(Op::Function(function), _) if function.name() == "array_element" => false,
+            Kind::Call(Op::Function(function), _) if function.makes_nulls => true,
+            Kind::Call(_, arguments) if arguments.iter().any(|argument| argument.nullable) => {
+                arguments
+                    .iter()
+                    .any(|argument| self.is_declared_nullable(argument))
+            }
+            _ => true,
+        }
+    }
+
     /// Tests whether there is a row in which no argument is null.
     fn has_rows(&mut self, arguments: &[Expr], over: &mut Over) -> Result<Expr> {
         let known = arguments[1..]
@@ -130,20 +158,20 @@ impl<'a> Planner<'a> {
         let mut all = arguments.to_vec();
         let is_quantile = matches!(name, "median" | "quantile" | "quantiles" | "quantileexact");
         match (name, arguments) {
-            ("bool_and" | "bool_or", [value]) if value.ty != Type::Bool => {
-                return self.aggregate(name, all, over).map(flag);
-            }
+            ("bool_and", _) => return self.aggregate_or_null("min", arguments, over),
+            ("bool_or", _) => return self.aggregate_or_null("max", arguments, over),
             // NaN is the largest value for the executor, but ClickHouse prefers any other.
             ("max", [value]) if value.ty.is_float() => {
                 return self
                     .aggregate("min", vec![negated(value.clone())], over)
                     .map(negated);
             }
-            ("min" | "max", [value]) => self.check_ordered(value)?,
+            ("min" | "max", [value]) => self.check_extreme(value)?,
             ("argmin" | "argmax" | "min_by" | "max_by", [value, key]) => {
                 self.check_ordered(key)?;
+                all[1] = sortable(key.clone());
                 if value.nullable {
-                    all[1] = key.clone().only_if(value.clone().is_null().not());
+                    all[1] = all[1].clone().only_if(value.clone().is_null().not());
                 }
             }
             ("array_agg", _) => return self.aggregate("grouparray", all, over),
@@ -228,9 +256,13 @@ impl<'a> Planner<'a> {
         or_default(null.refined(key.subtype))
     }
 
-    /// Makes NaN sort after all numbers in both directions.
-    pub(in crate::bind) fn with_nan_last(&self, key: SortKey) -> SortKey {
-        if !self.is_clickhouse() || !key.expr.ty.is_float() || key.descending == key.nulls_first {
+    /// Adapts a sort key to the dialect. In ClickHouse, NaN is next to the nulls in both directions.
+    pub(in crate::bind) fn in_dialect_order(&self, mut key: SortKey) -> SortKey {
+        if !self.is_clickhouse() {
+            return key;
+        }
+        if !key.expr.ty.is_float() || key.descending == key.nulls_first {
+            key.expr = sortable(key.expr);
             return key;
         }
         SortKey {

@@ -4,11 +4,11 @@ use super::{
     super::{
         Planner,
         arrays::is_array,
-        calls::{arguments_of, name_of, planned, unit_interval},
+        calls::{arguments_of, name_of, planned, unit_interval, wrong_count},
         clauses::{check_function, has_aggregate_clauses},
     },
-    aggregates::is_aggregate,
-    expr::{flag, null_with},
+    aggregates::{is_aggregate, negated},
+    expr::{flag, null_with, sortable},
 };
 use crate::{
     Error, ErrorKind, Result, Type, Value, excerpt,
@@ -80,11 +80,21 @@ fn written_unit(written: &ast::Expr) -> Option<Interval> {
 impl<'a> Planner<'a> {
     pub(super) fn clickhouse_call(&mut self, function: &'a ast::Function) -> Result<Expr> {
         let name = name_of(function);
+        if function.over.is_some() {
+            let result = if is_aggregate(&name) {
+                self.function(function)?
+            } else {
+                self.clickhouse_window(&name, function)?
+            };
+            for (_, window) in self.scope().windows.iter_mut().flatten() {
+                for key in &mut window.order {
+                    key.expr = sortable(key.expr.clone());
+                }
+            }
+            return Ok(result);
+        }
         if is_aggregate(&name) {
             return self.function(function);
-        }
-        if function.over.is_some() {
-            return self.clickhouse_window(&name, function);
         }
 
         let is_extension = is_listed(EXTENSIONS, &name)
@@ -152,7 +162,10 @@ impl<'a> Planner<'a> {
         }
 
         let result = match self.set_in_select(name, &arguments)? {
-            Some(element) => element,
+            Some(element) => {
+                self.mark_as_element(&element);
+                element
+            }
             None => self.call(name, arguments)?,
         };
         Ok(if is_listed(PREDICATES, name) {
@@ -175,11 +188,20 @@ impl<'a> Planner<'a> {
                 };
                 self.call(function, vec![number.clone(), digits.clone()])?
             }
-            ("greatest" | "least", _) => {
+            ("greatest" | "least", [_, ..]) => {
                 arguments
                     .iter()
-                    .try_for_each(|value| self.check_ordered(value))?;
-                return Ok(None);
+                    .try_for_each(|value| self.check_extreme(value))?;
+                let mut values = arguments.to_vec();
+                if values.len() > 1 {
+                    values = self.unify(values.into_iter().map(flag).collect())?;
+                }
+                // NaN is the largest value for the executor, but ClickHouse prefers any other.
+                if name == "greatest" && values[0].ty.is_float() {
+                    negated(self.call("least", values.into_iter().map(negated).collect())?)
+                } else {
+                    self.call(name, values)?
+                }
             }
             ("log" | "log10", [_, _]) => return Err(Error::unsupported("a logarithm with a base")),
             _ => return Ok(None),
@@ -190,7 +212,10 @@ impl<'a> Planner<'a> {
         let all = arguments.to_vec();
         let is_empty = |text: &Expr| text.value() == Some(&Value::from(""));
         Ok(Some(match (name, arguments) {
-            ("concat", [first, ..]) if is_array(first) => self.call("arrayconcat", all)?,
+            ("octet_length", _) => self.call("length", all)?,
+            ("concat", [_, _, ..]) if arguments.iter().all(is_array) => {
+                self.call("arrayconcat", all)?
+            }
             ("concat", [first, rest @ ..]) => {
                 let mut text = self.convert_to_text(first.clone())?;
                 for next in rest {
@@ -261,6 +286,9 @@ impl<'a> Planner<'a> {
         let all = arguments.to_vec();
         let unit_of = |unit: &Expr| Interval::of_unit(&unit.value()?.text());
         Ok(Some(match (name, arguments) {
+            ("fromunixtimestamp", [seconds]) => self
+                .convert_to_time(seconds.clone(), 0)?
+                .cast(Type::TimestampTz),
             ("tostartofinterval", [time, _, _]) => {
                 let start = self.call(":start_of_interval", all)?;
                 if time.ty == Type::Date {
@@ -306,7 +334,7 @@ impl<'a> Planner<'a> {
                     ("subtract", [time]) => {
                         self.clickhouse_arithmetic(Arithmetic::Subtract, time.clone(), span)?
                     }
-                    _ => return Err(super::super::calls::wrong_count(name, arguments.len())),
+                    _ => return Err(wrong_count(name, arguments.len())),
                 }
             }
             _ => return Ok(None),
@@ -316,6 +344,11 @@ impl<'a> Planner<'a> {
     /// Binds the functions of arrays and JSON.
     fn list_function(&mut self, name: &str, arguments: &[Expr]) -> Result<Option<Expr>> {
         let all = arguments.to_vec();
+        let null_with_any = |result| {
+            arguments
+                .iter()
+                .fold(result, |result, argument| null_with(argument, result))
+        };
         Ok(Some(match (name, arguments) {
             ("hasall" | "hasany", [one, other]) if is_array(one) && is_array(other) => {
                 let function = if name == "hasall" {
@@ -332,8 +365,12 @@ impl<'a> Planner<'a> {
                 }
                 return Ok(None);
             }
-            ("jsonhas" | "jsonlength", [json, ..]) => null_with(json, self.call(name, all)?),
-            (_, [json, ..]) if let Some(kind) = name.strip_prefix("jsonextract") => {
+            ("arrayslice", [_, bounds @ ..]) if bounds.iter().any(|bound| bound.nullable) => {
+                self.reject("arraySlice with a Nullable offset or length")?;
+                return Ok(None);
+            }
+            ("jsonhas" | "jsonlength", [_, ..]) => null_with_any(self.call(name, all)?),
+            (_, [_, ..]) if let Some(kind) = name.strip_prefix("jsonextract") => {
                 let (function, ty) = match kind {
                     "raw" => (":json_raw", Type::Text.into()),
                     "string" => (":json_string", Type::Text.into()),
@@ -344,7 +381,7 @@ impl<'a> Planner<'a> {
                 };
                 let found = self.call(":json_find", all)?;
                 let value = planned(function, ty.ty, vec![found]).refined(ty.subtype);
-                null_with(json, self.or_zero(value)?)
+                null_with_any(self.or_zero(value)?)
             }
             _ => return Ok(None),
         }))

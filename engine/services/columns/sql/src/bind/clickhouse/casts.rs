@@ -54,11 +54,24 @@ impl<'a> Planner<'a> {
 
     /// Drops the digits for which a column has no room.
     pub(in crate::bind) fn truncated_for(&mut self, value: Expr, column: Type) -> Result<Expr> {
+        if self.is_clickhouse() && column == Type::Timestamp {
+            return self.in_utc(value);
+        }
         let is_number = value.ty.is_number() || is_open(&value) && column.scale() > 0;
         if !self.is_clickhouse() || !is_number || column.digits().is_none() {
             return Ok(value);
         }
         self.truncated(value, column)
+    }
+
+    /// Converts a string literal to a time. PostgreSQL would ignore its offset from UTC.
+    pub(super) fn in_utc(&mut self, value: Expr) -> Result<Expr> {
+        if !is_open(&value) {
+            return Ok(value);
+        }
+        Ok(self
+            .convert(value, Type::TimestampTz)?
+            .cast(Type::Timestamp))
     }
 
     /// Prepares the conversion to an exact type, so that it does not round.
@@ -102,6 +115,12 @@ impl<'a> Planner<'a> {
         };
         let mut converted = match name {
             _ if value.value().is_some_and(Value::is_null) => self.convert(value, to)?,
+            _ if is_nullable
+                && value.ty == Type::Text
+                && let Some(parsed) = self.parsed(name, value.clone())? =>
+            {
+                parsed
+            }
             _ if integer_range(name).is_some() => self.convert_to_integer(value, name)?,
             _ if matches!(to.ty, Type::Decimal(..)) => {
                 let has_precision = !arguments.is_empty() || name.contains("int");
@@ -140,7 +159,18 @@ impl<'a> Planner<'a> {
             let Some(parsed) = self.parsed(name, value.clone())? else {
                 return Ok(None);
             };
-            return Ok(Some(null_with(&value, self.or_zero(parsed)?)));
+            let result = match name {
+                "date32" => self.coalesce(vec![parsed, Expr::text("1900-01-01")])?,
+                _ => self.or_zero(parsed)?,
+            };
+            return Ok(Some(null_with(&value, result)));
+        }
+        // A `Nullable` string that cannot be parsed gives null.
+        if value.ty == Type::Text
+            && value.nullable
+            && let Some(parsed) = self.parsed(target, value.clone())?
+        {
+            return Ok(Some(parsed));
         }
 
         Ok(Some(match target {
@@ -157,6 +187,9 @@ impl<'a> Planner<'a> {
 
     /// Parses text. The result is null if that fails.
     fn parsed(&mut self, name: &str, text: Expr) -> Result<Option<Expr>> {
+        if integer_range(name).is_some() || name.starts_with("float") {
+            self.check_not_enum(&text)?;
+        }
         let (function, ty) = match name {
             _ if let Some(range) = integer_range(name) => {
                 let text = self.coerce(text, Type::Text)?;
@@ -208,8 +241,16 @@ impl<'a> Planner<'a> {
     }
 
     /// Converts to a time with this many digits after the second.
-    fn convert_to_time(&mut self, value: Expr, digits: u32) -> Result<Expr> {
-        let time = if value.ty.is_number() {
+    pub(super) fn convert_to_time(&mut self, value: Expr, digits: u32) -> Result<Expr> {
+        let time = if value.ty.is_number() && digits == 0 {
+            // As a float, a number out of range is an error instead of wrapping around.
+            let seconds = with_range(
+                ":wrapped_integer",
+                value.cast(Type::Float64),
+                &(0..=u32::MAX.into()),
+            );
+            self.call("to_timestamp", vec![seconds])?
+        } else if value.ty.is_number() {
             self.call("to_timestamp", vec![value])?
         } else {
             self.convert(value, Type::TimestampTz)?

@@ -1,7 +1,12 @@
 //! Literals, operators and predicates, where ClickHouse's meaning differs from PostgreSQL's.
 
 use super::super::{
-    Planner, calls::planned, coerce::narrowest, expr::operands, invalid, operators::comparison_of,
+    Planner,
+    calls::planned,
+    coerce::{is_open, narrowest},
+    expr::operands,
+    invalid,
+    operators::comparison_of,
 };
 use crate::{
     Error, Result, SqlType, Subtype, Type, Value,
@@ -33,6 +38,15 @@ pub(super) fn is_not_nan(value: &Expr) -> Expr {
 /// Returns whether a value is a decimal in ClickHouse. Wide ones without a fraction stand for large integers.
 pub(super) fn is_decimal(value: &Expr) -> bool {
     matches!(value.ty, Type::Decimal(precision, scale) if scale > 0 || precision < 19)
+}
+
+/// Returns a value that sorts as this one does in ClickHouse, which compares the second half of a UUID first.
+pub(super) fn sortable(value: Expr) -> Expr {
+    if value.ty == Type::Uuid {
+        planned(":uuid_order", Type::Text, vec![value])
+    } else {
+        value
+    }
 }
 
 /// Returns the text of a numeric literal with its sign.
@@ -142,14 +156,31 @@ impl<'a> Planner<'a> {
         })
     }
 
-    /// Converts the results of predicates to `Bool` if they are combined with one.
-    pub(in crate::bind) fn with_flags_as_bool(&self, values: Vec<Expr>) -> Vec<Expr> {
-        if !self.is_clickhouse() || values.iter().all(|value| value.ty != Type::Bool) {
+    /// Prepares values for their conversion to a common type, where ClickHouse chooses a narrower one.
+    pub(in crate::bind) fn with_narrow_types(&self, values: Vec<Expr>) -> Vec<Expr> {
+        if !self.is_clickhouse() {
             return values;
         }
-        let convert = |value: Expr| match value.value() {
-            Some(Value::Int(0 | 1)) if value.ty.is_integer() => value.cast(Type::Bool),
-            _ => value.without_flag(),
+        let has = |ty| values.iter().any(|value| value.ty == ty);
+        let first = values.iter().find(|value| !is_open(value));
+
+        // Between `Bool` and the result of a predicate, the first value decides.
+        let convert: fn(Expr) -> Expr = match first.map(|first| first.ty) {
+            Some(Type::Bool) => |value| match value.value() {
+                Some(Value::Int(0 | 1)) if value.ty.is_integer() => value.cast(Type::Bool),
+                _ => value.without_flag(),
+            },
+            Some(ty) if ty.is_integer() && has(Type::Bool) => flag,
+            _ if has(Type::Float32) => |value| {
+                let is_small = |number: &Value| (-(1 << 15)..1 << 16).contains(&number.int());
+                if value.ty == Type::Int16
+                    || value.ty.is_integer() && value.value().is_some_and(is_small)
+                {
+                    return value.cast(Type::Float32);
+                }
+                value
+            },
+            _ => return values,
         };
         values.into_iter().map(convert).collect()
     }
@@ -274,9 +305,16 @@ impl<'a> Planner<'a> {
             left = flag(left);
             right = flag(right);
         }
+        if left.ty == Type::Timestamp {
+            right = self.in_utc(right)?;
+        }
         if !matches!(comparison, Comparison::Equal | Comparison::NotEqual) {
             self.check_ordered(&left)?;
             self.check_ordered(&right)?;
+            if left.ty == Type::Uuid || right.ty == Type::Uuid {
+                left = sortable(self.convert(left, Type::Uuid)?);
+                right = sortable(self.convert(right, Type::Uuid)?);
+            }
         }
 
         // NaN is the largest value for the executor, but in ClickHouse only `!=` holds for it.
@@ -482,10 +520,11 @@ impl<'a> Planner<'a> {
                     vec![dividend, divisor],
                 ))
             }
-            Arithmetic::Remainder if has_decimal => {
+            Arithmetic::Remainder if has_decimal && !has_float => {
                 self.reject("the remainder of a Decimal")?;
                 self.arithmetic(op, left, right)
             }
+            Arithmetic::Remainder if has_float => self.call(":float_remainder", vec![left, right]),
             // ClickHouse wraps around where these fail.
             Arithmetic::Subtract if has_unsigned && !has_float && !has_decimal => {
                 Ok(self.arithmetic(op, left, right)?.cast(Type::Int64))
@@ -498,6 +537,14 @@ impl<'a> Planner<'a> {
             }
             _ => self.arithmetic(op, left, right),
         }
+    }
+
+    /// Rejects choosing among values by an order that the executor does not know.
+    pub(super) fn check_extreme(&self, value: &Expr) -> Result<()> {
+        if value.ty == Type::Uuid {
+            self.reject("the smallest or largest UUID")?;
+        }
+        self.check_ordered(value)
     }
 
     /// Rejects ordering by an enum whose labels do not sort as their numbers do.

@@ -1,11 +1,7 @@
 //! ClickHouse's conversions between numbers, text and JSON.
 
 use super::super::{Call, invalid};
-use crate::{
-    Error, ErrorKind, Result, Type, Value, excerpt, json,
-    time::{DAY, SECOND},
-    types::power,
-};
+use crate::{Error, ErrorKind, Result, Type, Value, excerpt, json, time::DAY, types::power};
 
 impl Type {
     /// Formats a value as ClickHouse does.
@@ -118,16 +114,23 @@ pub(super) fn parse_float(call: &Call) -> Value {
     }
 }
 
-/// Parses a date or a time. Other text with digits is an error, because ClickHouse guesses at many formats.
+/// Parses a date or a time. Other text that starts with a year is an error, because ClickHouse guesses at some formats.
 pub(super) fn parse_time(call: &mut Call) -> Result<Value> {
     let text = call.text(0);
-    if !text.contains(|letter: char| letter.is_ascii_digit()) {
+    let digits = text.bytes().take_while(u8::is_ascii_digit).count();
+    if digits < 4 {
         return Ok(Value::Null);
     }
+    if !["YYYY-MM-DD".len(), "YYYY-MM-DD hh:mm:ss".len()].contains(&text.len()) {
+        return Err(Error::unsupported(format!(
+            "the format of the time \"{text}\""
+        )));
+    }
+
     let time = Type::TimestampTz.read(&text)?.int() as i64;
     Ok(match call.result {
         Type::Date => time.div_euclid(DAY).into(),
-        _ => (time - time.rem_euclid(SECOND)).into(),
+        _ => time.into(),
     })
 }
 
