@@ -66,7 +66,9 @@ def engine(program: str) -> Iterator[http.client.HTTPConnection]:
     address = free_address()
     with tempfile.TemporaryDirectory() as directory:
         command = [program, "serve", "--data", directory, "--listen", free_address(), "--peer-listen", free_address()]
-        process = subprocess.Popen([*command, "--set", f"columns.clickhouse_listen={address}"], stderr=subprocess.DEVNULL)
+        process = subprocess.Popen(
+            [*command, "--set", f"columns.clickhouse_listen={address}"], stderr=subprocess.DEVNULL
+        )
         try:
             connection = http.client.HTTPConnection(address, timeout=60)
             for _ in range(600):

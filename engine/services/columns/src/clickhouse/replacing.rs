@@ -10,9 +10,9 @@ use holdfast_columnar::{
     },
 };
 
-/// The rows that compete with each other, besides having the same sort key.
+/// The rows that can replace each other, besides having the same sort key.
 #[derive(Clone, Copy)]
-pub(crate) enum Rivals {
+pub(crate) enum ReplacementScope {
     /// Those of one partition.
     Partition,
     /// Those of all partitions.
@@ -21,8 +21,8 @@ pub(crate) enum Rivals {
     Version,
 }
 
-/// Returns the expression that numbers the rows of table `t`, such that row 1 replaces its rivals.
-fn rank(schema: &Schema, rivals: Rivals) -> String {
+/// Returns the expression that numbers the rows of table `t`, such that row 1 replaces the others in its scope.
+fn rank(schema: &Schema, scope: ReplacementScope) -> String {
     let names = |ids: &[u32]| -> Vec<String> {
         let indexes = schema.places(ids).into_iter();
         indexes
@@ -32,13 +32,13 @@ fn rank(schema: &Schema, rivals: Rivals) -> String {
     let version = names(schema.details.replacing.flatten().as_slice());
 
     let mut keys = names(&schema.sort_by);
-    match rivals {
+    match scope {
         // The line break ends a comment in the user's text.
-        Rivals::Partition => keys.extend(
+        ReplacementScope::Partition => keys.extend(
             (schema.details.partition_by.iter()).map(|expressions| format!("{expressions}\n")),
         ),
-        Rivals::Version => keys.extend(version.clone()),
-        Rivals::Table => {}
+        ReplacementScope::Version => keys.extend(version.clone()),
+        ReplacementScope::Table => {}
     }
 
     let clause = if keys.is_empty() { "" } else { "PARTITION BY" };
@@ -64,24 +64,24 @@ pub(crate) fn current_rows<'c>(
     rows: Table,
     mut names: Vec<Option<String>>,
 ) -> View<'c> {
-    let query = |rivals| {
-        let rank = rank(schema, rivals);
+    let query = |scope| {
+        let rank = rank(schema, scope);
         format!("SELECT * FROM (SELECT *, {rank} AS _row FROM t) t WHERE _row = 1")
     };
 
     names.push(None);
     let catalog = Fixed(vec![("t", rows)]);
-    View::new(query(Rivals::Partition), dialect(schema), names, catalog)
-        .with_final(query(Rivals::Table))
+    View::new(query(ReplacementScope::Partition), dialect(schema), names, catalog)
+        .with_final(query(ReplacementScope::Table))
 }
 
-/// Plans the query for the ids of the rows that a rival replaces.
-pub(crate) fn replaced_ids(scene: &Scene, name: &Name, rivals: Rivals) -> Result<Query> {
+/// Plans the query for the ids of the rows that are replaced within a scope.
+pub(crate) fn replaced_ids(scene: &Scene, name: &Name, scope: ReplacementScope) -> Result<Query> {
     let (name, table) = scene.stored(name)?;
     let schema = table.schema();
     let sql = format!(
         "SELECT _id FROM (SELECT t._row AS _id, {} AS _rank FROM t) t WHERE _rank > 1",
-        rank(schema, rivals)
+        rank(schema, scope)
     );
     let environment = Environment {
         dialect: dialect(schema),

@@ -8,7 +8,7 @@ use super::{
 use crate::{
     Columns,
     catalog::{Scene, user_tables},
-    clickhouse::replacing::{Rivals, replaced_ids},
+    clickhouse::replacing::{ReplacementScope, replaced_ids},
     handle::WRITES,
     job::Job,
 };
@@ -29,15 +29,15 @@ pub(super) fn replacing_table(scene: &Scene, name: &Name) -> Result<Option<Name>
     }
 }
 
-/// Passes the ids of the rows that a rival replaces to `visit`, in batches.
+/// Passes the ids of the rows that are replaced within a scope to `visit`, in batches.
 fn visit_replaced(
     job: &Job<'_, '_>,
     scene: &Scene,
     name: &Name,
-    rivals: Rivals,
+    scope: ReplacementScope,
     mut visit: impl FnMut(Vec<u64>) -> Result<()>,
 ) -> Result<()> {
-    let mut cursor = replaced_ids(scene, name, rivals)?.run();
+    let mut cursor = replaced_ids(scene, name, scope)?.run();
     while let Some(batch) = job.next(&mut cursor)? {
         let ids = batch.columns.iter().flat_map(|ids| ids.values());
         visit(ids.map(|id| id.int() as u64).collect())?;
@@ -47,7 +47,7 @@ fn visit_replaced(
 
 pub(super) fn delete_replaced(job: &Job<'_, '_>, scene: &Scene, name: &Name) -> Result<Changes> {
     let mut deleted = Deleted::new();
-    visit_replaced(job, scene, name, Rivals::Partition, |ids| {
+    visit_replaced(job, scene, name, ReplacementScope::Partition, |ids| {
         deleted.add(job, ids)
     })?;
 
@@ -74,7 +74,7 @@ pub(super) fn keep_row_order(
     };
 
     if details.partition_by.is_some() {
-        visit_replaced(job, scene, name, Rivals::Version, |ids| {
+        visit_replaced(job, scene, name, ReplacementScope::Version, |ids| {
             if ids.into_iter().any(|id| updated.contains(id)) {
                 return Err(ErrorKind::Unsupported.because(
                     "updating a row that a row of another partition replaces is not supported; delete it, or insert a new version",

@@ -145,6 +145,10 @@ impl<'a> Planner<'a> {
             [GroupByWithModifier::Cube] => grouping.sets = cube(&each)?,
             other => return Err(Error::unsupported(&other[other.len() - 1])),
         }
+        if let Some(key) = self.constant_key(written) {
+            let index = grouping.place(key);
+            grouping.sets.iter_mut().for_each(|set| set.push(index));
+        }
         match grouping.keys.iter().any(|key| key.uses(computed)) {
             true => invalid("aggregate and window functions are not allowed in GROUP BY"),
             false => Ok(grouping),

@@ -85,6 +85,15 @@ pub(super) const ALL: &[Function] = &[
         value => Ok(value.clone()),
     })
     .taking_nulls(),
+    // The second argument counts the values in the frame of the window.
+    function(":without_skipping", &[ANY, INT], Text, |c| {
+        if c.values[0].is_null() && c.int(1) > 0 {
+            return Err(Error::unsupported("skipping nulls in first_value or last_value"));
+        }
+        Ok(c.values[0].clone())
+    })
+    .taking_nulls()
+    .typed_as(0),
     function(":json_raw", &[TEXT], Text, |c| values::compact_json(&c.text(0)).map(Value::from)),
     function(":json_string", &[TEXT], Text, values::json_string).making_nulls(),
     function(":json_flag", &[TEXT], Int16, |c| {

@@ -5,6 +5,7 @@ use super::{
     super::{
         Planner,
         aggregates::Over,
+        arrays::typed,
         calls::{arguments_of, planned},
         scope::Entry,
     },
@@ -15,7 +16,7 @@ use crate::{
     Result, Subtype, Type, Value,
     expr::{Arithmetic, Comparison, Expr, Kind, Op},
     parse::zero,
-    plan::SortKey,
+    plan::{Fold, SortKey, WindowFunction},
     types::power,
 };
 use sqlparser::ast;
@@ -221,17 +222,23 @@ impl<'a> Planner<'a> {
         let has_default = arguments_of(&function.args)?.len() == 3;
         let mut windows = self.scope().windows.iter().flatten();
         let window = windows.find(|(var, _)| result.column() == Some(var.id));
-        let is_nullable = window.is_none_or(|(_, window)| {
-            let mut arguments = window.arguments.iter().take(1 + usize::from(has_default));
-            arguments.any(|argument| argument.nullable)
-        });
-        if !is_nullable {
+        let Some((_, mut window)) = window.cloned() else {
+            return Ok(result);
+        };
+        let mut arguments = window.arguments.iter().take(1 + usize::from(has_default));
+        if arguments.all(|argument| !argument.nullable) {
             return Ok(or_default(result));
         }
-        if matches!(name, "first_value" | "last_value") {
-            self.reject(format!("{name} of a Nullable value, which skips nulls,"))?;
+        if self.is_in_view || !matches!(name, "first_value" | "last_value") {
+            return Ok(result);
         }
-        Ok(result)
+
+        // These skip nulls in ClickHouse, so a null is right only if the frame has no other value.
+        window.function = WindowFunction::Fold(Fold::Count);
+        let count = self.var("", Type::Int64, false);
+        let count = self.add_window(count, window)?;
+        let ty = result.sql_type();
+        Ok(typed(":without_skipping", ty, vec![result, count]))
     }
 
     /// Gives the columns of an outer join's unmatched rows their default values. `was_nullable` describes the entries
@@ -254,6 +261,17 @@ impl<'a> Planner<'a> {
             return null;
         }
         or_default(null.refined(key.subtype))
+    }
+
+    /// Returns a key to add to all grouping sets. With it, ClickHouse's `ROLLUP` and `CUBE` give no total for no rows.
+    pub(in crate::bind) fn constant_key(&self, written: &ast::GroupByExpr) -> Option<Expr> {
+        let has_totals = match written {
+            ast::GroupByExpr::All(modifiers) => !modifiers.is_empty(),
+            ast::GroupByExpr::Expressions(keys, modifiers) => {
+                !modifiers.is_empty() || keys.iter().any(|key| matches!(key, ast::Expr::Rollup(_) | ast::Expr::Cube(_)))
+            }
+        };
+        (has_totals && self.is_clickhouse()).then(|| Expr::literal(Type::Time, 0))
     }
 
     /// Adapts a sort key to the dialect. In ClickHouse, NaN is next to the nulls in both directions.

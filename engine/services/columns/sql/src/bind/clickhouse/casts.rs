@@ -30,6 +30,10 @@ fn integer_range(name: &str) -> Option<RangeInclusive<i128>> {
     Some(min..=min + (1 << bits) - 1)
 }
 
+fn is_number(name: &str) -> bool {
+    integer_range(name).is_some() || name.starts_with("float")
+}
+
 /// Calls a function that takes a value and the bounds of an integer type, and returns that type.
 fn with_range(function: &str, value: Expr, range: &RangeInclusive<i128>) -> Expr {
     let ty = if Type::Int64.holds(*range.end()) {
@@ -115,9 +119,7 @@ impl<'a> Planner<'a> {
         };
         let mut converted = match name {
             _ if value.value().is_some_and(Value::is_null) => self.convert(value, to)?,
-            _ if is_nullable
-                && value.ty == Type::Text
-                && let Some(parsed) = self.parsed(name, value.clone())? =>
+            _ if is_nullable && let Some(parsed) = self.parsed_number(name, &value)? =>
             {
                 parsed
             }
@@ -165,11 +167,7 @@ impl<'a> Planner<'a> {
             };
             return Ok(Some(null_with(&value, result)));
         }
-        // A `Nullable` string that cannot be parsed gives null.
-        if value.ty == Type::Text
-            && value.nullable
-            && let Some(parsed) = self.parsed(target, value.clone())?
-        {
+        if value.nullable && let Some(parsed) = self.parsed_number(target, &value)? {
             return Ok(Some(parsed));
         }
 
@@ -185,9 +183,17 @@ impl<'a> Planner<'a> {
         }))
     }
 
+    /// Converts text to a `Nullable` number, which is null if the text is invalid. Returns `None` for other types.
+    fn parsed_number(&mut self, name: &str, value: &Expr) -> Result<Option<Expr>> {
+        if value.ty != Type::Text || !is_number(name) {
+            return Ok(None);
+        }
+        self.parsed(name, value.clone())
+    }
+
     /// Parses text. The result is null if that fails.
     fn parsed(&mut self, name: &str, text: Expr) -> Result<Option<Expr>> {
-        if integer_range(name).is_some() || name.starts_with("float") {
+        if is_number(name) {
             self.check_not_enum(&text)?;
         }
         let (function, ty) = match name {

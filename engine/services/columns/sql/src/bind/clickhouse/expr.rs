@@ -9,12 +9,28 @@ use super::super::{
     operators::comparison_of,
 };
 use crate::{
-    Error, Result, SqlType, Subtype, Type, Value,
+    Error, ErrorKind, Result, SqlType, Subtype, Type, Value,
     eval::Syntax,
     expr::{Arithmetic, Comparison, Expr, Op},
     time::{DAY, Interval},
 };
 use sqlparser::ast::{self, BinaryOperator, CastKind, UnaryOperator};
+
+/// The maximum number of nodes in a bound expression.
+const MAX_NODES: usize = 100_000;
+
+/// Tests for null and NaN repeat their operand, so an expression can double in size at each level.
+fn check_size(value: &Expr) -> Result<()> {
+    let mut nodes = 0;
+    let is_too_large = value.any(&mut |_| {
+        nodes += 1;
+        nodes > MAX_NODES
+    });
+    if is_too_large {
+        return Err(ErrorKind::Limit.because("an expression is too complex; compute a part of it in a subquery"));
+    }
+    Ok(())
+}
 
 /// Converts a truth value to 0 or 1, which is what ClickHouse's predicates return.
 pub(super) fn flag(value: Expr) -> Expr {
@@ -149,6 +165,7 @@ impl<'a> Planner<'a> {
             _ if is_predicate(written) => self.clickhouse_predicate(written)?,
             _ => self.other_syntax(written)?,
         };
+        check_size(&bound)?;
         Ok(if is_predicate(written) {
             flag(bound)
         } else {
