@@ -51,6 +51,7 @@ impl Columns {
             start: 0,
             options: options.clone(),
             is_clickhouse: false,
+            forced_nulls: Default::default(),
             zone: Default::default(),
             import: None,
         };

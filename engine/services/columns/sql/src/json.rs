@@ -118,7 +118,7 @@ pub(crate) fn of_value(ty: SqlType, value: &Value) -> Result<String> {
         return Ok(format!("{{{}}}", members?.join(",")));
     }
 
-    let text = ty.ty.show(value);
+    let text = ty.show(value);
     Ok(match ty.ty {
         Type::Json | Type::Bool => text,
         number if number.is_number() && value.float().is_finite() => text,
@@ -217,6 +217,42 @@ impl Json {
         }
     }
 
+    /// Returns bytes that sort as `jsonb` does.
+    pub fn sort_key(&self) -> Vec<u8> {
+        let mut key = Vec::new();
+        // In PostgreSQL, an empty array at the top level precedes all other values.
+        if !matches!(self, Json::Array(elements) if elements.is_empty()) {
+            self.write_key(&mut key);
+        }
+        key
+    }
+
+    /// Orders by type, and then containers by their length, before their contents.
+    fn write_key(&self, key: &mut Vec<u8>) {
+        match self {
+            Json::Literal(text) => match text.as_str() {
+                "null" => key.push(0),
+                "false" => key.push(5),
+                "true" => key.push(6),
+                number => write_number_key(number, key),
+            },
+            Json::String(text) => write_text_key(text, key),
+            Json::Array(elements) => {
+                key.push(7);
+                key.extend((elements.len() as u64).to_be_bytes());
+                elements.iter().for_each(|element| element.write_key(key));
+            }
+            Json::Object(members) => {
+                key.push(8);
+                key.extend((members.len() as u64).to_be_bytes());
+                for (name, value) in members {
+                    write_text_key(name, key);
+                    value.write_key(key);
+                }
+            }
+        }
+    }
+
     /// Evaluates `@>` below the top level. The numbers must be trimmed.
     pub fn contains(&self, other: &Json) -> bool {
         match (self, other) {
@@ -232,6 +268,39 @@ impl Json {
             _ => false,
         }
     }
+}
+
+fn write_text_key(text: &str, key: &mut Vec<u8>) {
+    key.push(1);
+    // UTF-8 has no byte 0xff, so this frees 0 to end the text.
+    key.extend(text.bytes().map(|byte| byte + 1).chain([0]));
+}
+
+/// Writes the sort key of a number that has no exponent and no leading zeros.
+fn write_number_key(number: &str, key: &mut Vec<u8>) {
+    let magnitude = number.trim_start_matches('-');
+    let (whole, fraction) = magnitude.split_once('.').unwrap_or((magnitude, ""));
+    let length = (whole.len() as u64).to_be_bytes();
+    let bytes = length
+        .into_iter()
+        .chain(whole.bytes())
+        .chain(fraction.trim_end_matches('0').bytes())
+        .chain([0]);
+    if number.starts_with('-') {
+        key.push(2);
+        key.extend(bytes.map(|byte| !byte));
+    } else {
+        key.push(3);
+        key.extend(bytes);
+    }
+}
+
+/// Returns the [sort key](Json::sort_key) of a `jsonb` value, which may be null.
+pub(crate) fn sort_key(json: &Value) -> Result<Value> {
+    if json.is_null() {
+        return Ok(Value::Null);
+    }
+    Ok(Value::Text(Json::parse(&json.text())?.sort_key()))
 }
 
 impl fmt::Display for Json {

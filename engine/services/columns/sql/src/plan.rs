@@ -169,6 +169,17 @@ pub(crate) struct Window {
     pub partition: Vec<Expr>,
     pub order: Vec<SortKey>,
     pub frame: [Edge; 2],
+    pub exclusion: Option<Exclusion>,
+}
+
+/// The rows that `EXCLUDE` removes from a frame.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Exclusion {
+    CurrentRow,
+    /// The current row and its peers.
+    Group,
+    /// The peers, but not the current row.
+    Ties,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -183,7 +194,7 @@ pub(crate) enum WindowFunction {
     Shifted(i64),
     /// The row at this zero-based index in the frame. Negative indexes count from the end.
     Nth(i64),
-    /// `Count`, `Sum`, `Min` or `Max`.
+    /// `Count`, `Sum`, `Min`, `Max`, `Variance` or `Joined`.
     Fold(Fold),
 }
 
@@ -196,6 +207,8 @@ pub(crate) enum Edge {
     Peers,
     /// Extends until the sort key passes the value of the argument at this index.
     Reach(usize),
+    /// Extends over the group of peers at this offset from that of the current row.
+    Groups(i64),
 }
 
 impl Plan {
@@ -403,6 +416,7 @@ impl Window {
             partition,
             order,
             frame: [Edge::Rows(i64::MIN), Edge::Peers],
+            exclusion: None,
         }
     }
 

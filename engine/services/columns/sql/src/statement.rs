@@ -1,6 +1,6 @@
 //! Parsed statements, before name resolution.
 
-use crate::{Command, Field, quote};
+use crate::{Command, Field, command::Write, quote};
 use serde::{Deserialize, Serialize};
 use sqlparser::ast;
 use std::fmt;
@@ -93,9 +93,17 @@ pub struct Select {
     pub(crate) has_select: bool,
     /// Whether it calls `nextval` or `setval`.
     pub(crate) uses_sequences: bool,
+    /// See [`claim`](Self::claim).
+    pub(crate) claim: Option<Box<Write>>,
 }
 
 impl Select {
+    /// For `SELECT ... FOR UPDATE`, returns the `UPDATE` that rewrites the rows without changing them.
+    #[doc(hidden)]
+    pub fn claim(&self) -> Option<&Write> {
+        self.claim.as_deref()
+    }
+
     /// Returns whether this is `VALUES` without subqueries, which reads no table.
     pub fn is_plain_values(&self) -> bool {
         !self.has_select && matches!(*self.query.body, ast::SetExpr::Values(_))
@@ -114,6 +122,18 @@ pub struct Parsed {
     pub settings: Vec<(String, String)>,
     /// All changes that a [`Statement::Control`] makes to the session's settings, including transaction modes.
     pub assignments: Vec<Assignment>,
+    /// The options of a [`Statement::CopyIn`] that [`CopyOptions`] lacks.
+    pub forced_nulls: ForcedNulls,
+}
+
+/// The CSV columns in which quotes do not decide whether a value is null.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct ForcedNulls {
+    /// `FORCE_NULL`: the null string is null even in quotes.
+    pub null: Vec<String>,
+    /// `FORCE_NOT_NULL`: the null string is text even without quotes.
+    pub not_null: Vec<String>,
 }
 
 /// An assignment to a session setting.

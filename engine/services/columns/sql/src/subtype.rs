@@ -1,6 +1,6 @@
 //! SQL types that share the representation of a [`Type`], such as arrays, `jsonb` and `varchar(n)`.
 
-use crate::{Array, Builder, SessionZone, Type, Value, time::Interval};
+use crate::{Array, Builder, SessionZone, Type, Value, numeric::without_zeros, time::Interval};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -51,6 +51,9 @@ pub enum Subtype {
         /// Whether the labels sort as their numbers do.
         is_alphabetical: bool,
     },
+    /// A `numeric` without a precision. Its trailing zeros are not shown, and a value with more decimal places than its
+    /// representation is rejected. Data version 29 added it.
+    Numeric,
 }
 
 impl Subtype {
@@ -127,6 +130,9 @@ impl Type {
 impl SqlType {
     /// `jsonb`.
     pub const JSONB: SqlType = Type::Json.with(Subtype::Jsonb);
+    /// `numeric` without a precision.
+    #[doc(hidden)]
+    pub const NUMERIC: SqlType = Type::NUMERIC.with(Subtype::Numeric);
     /// `oid`.
     pub const OID: SqlType = Type::Int64.with(Subtype::Oid);
     /// `regclass`.
@@ -236,18 +242,38 @@ impl SqlType {
         match self.subtype {
             Subtype::Varchar(length @ 1..) | Subtype::Char(length @ 1..) => length as i32 + 4,
             Subtype::Array(element) => element.modifier(),
+            _ if self == SqlType::NUMERIC => -1,
             _ => self.ty.modifier(),
         }
     }
 
+    /// Removes the trailing zeros of a `numeric` without a precision. Other values are unchanged.
+    #[doc(hidden)]
+    pub fn trimmed(self, value: &Value) -> (Type, Value) {
+        match (self.subtype, value) {
+            (Subtype::Numeric, Value::Int(number)) => {
+                let (number, scale) = without_zeros(*number, self.ty.scale());
+                (Type::Decimal(Type::MAX_DIGITS, scale), Value::Int(number))
+            }
+            _ => (self.ty, value.clone()),
+        }
+    }
+
+    /// Formats a value as [`Type::show`] does, but a `numeric` without a precision has no trailing zeros.
+    pub(crate) fn show(self, value: &Value) -> String {
+        let (ty, value) = self.trimmed(value);
+        ty.show(&value)
+    }
+
     /// Converts a column to text if its output differs from that of its [`Type`] in UTC.
     pub fn for_output(self, array: Array, zone: &SessionZone) -> Array {
-        if self.subtype != Subtype::Hours {
+        if !matches!(self.subtype, Subtype::Hours | Subtype::Numeric) {
             return zone.localize(self.ty, array);
         }
         let mut texts = Builder::new(Type::Text);
         for value in array.values() {
             texts.push(&match value {
+                Value::Int(_) if self.subtype == Subtype::Numeric => self.show(&value).into(),
                 Value::Int(packed) => Interval::unpack(packed).in_hours().into(),
                 other => other,
             });
@@ -264,10 +290,16 @@ impl fmt::Display for SqlType {
             (Subtype::Char(length @ 1..), _) => write!(f, "character({length})"),
             (Subtype::Map(..), _) => f.write_str("map"),
             (Subtype::Record, _) => f.write_str("record"),
+            _ if *self == SqlType::NUMERIC => f.write_str("numeric"),
             (Subtype::Array(_) | Subtype::OidArray, Some(element)) => write!(f, "{element}[]"),
-            (Subtype::None | Subtype::UInt64 | Subtype::Hours | Subtype::Widened, _) => {
-                self.ty.fmt(f)
-            }
+            (
+                Subtype::None
+                | Subtype::UInt64
+                | Subtype::Hours
+                | Subtype::Widened
+                | Subtype::Numeric,
+                _,
+            ) => self.ty.fmt(f),
             _ => f.write_str(&self.in_postgres().1),
         }
     }

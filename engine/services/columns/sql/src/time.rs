@@ -33,6 +33,18 @@ pub const MONTHS: [&str; 12] = [
     "December",
 ];
 
+/// The names of the days of the week.
+pub(crate) const WEEKDAYS: [&str; 7] = [
+    "Monday",
+    "Tuesday",
+    "Wednesday",
+    "Thursday",
+    "Friday",
+    "Saturday",
+    "Sunday",
+];
+/// The Julian day of 1 January 1970.
+pub(crate) const JULIAN_EPOCH: i64 = 2_440_588;
 /// The days in 400 years.
 const ERA: i64 = 146_097;
 /// The days from 1 March of the year 0 to 1970.
@@ -372,6 +384,8 @@ impl Interval {
 
     pub(crate) fn write(self, out: &mut Vec<u8>) {
         let (begin, rest) = (out.len(), self.micros % DAY);
+        // A positive field after a negative one has a sign.
+        let mut plus = "";
         let months = i64::from(self.months);
         for (count, unit) in [
             (months / 12, "year"),
@@ -379,11 +393,17 @@ impl Interval {
             (self.micros / DAY, "day"),
         ] {
             if count != 0 {
-                let _ = write!(out, "{count} {unit}{} ", if count == 1 { "" } else { "s" });
+                let sign = if count < 0 { "" } else { plus };
+                let _ = write!(
+                    out,
+                    "{sign}{count} {unit}{} ",
+                    if count == 1 { "" } else { "s" }
+                );
+                plus = if count < 0 { "+" } else { "" };
             }
         }
         if rest != 0 || out.len() == begin {
-            out.extend((rest < 0).then_some(b'-'));
+            out.extend(if rest < 0 { "-" } else { plus }.bytes());
             write_time(rest.unsigned_abs(), out);
         } else {
             out.pop();

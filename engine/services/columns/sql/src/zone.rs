@@ -38,11 +38,17 @@ pub(crate) fn abbreviated_or_named(name: &str) -> Option<TimeZone> {
 
 /// Parses a zone such as `UTC+3` or `+03:00`. As in POSIX, a positive offset is west of Greenwich.
 pub(crate) fn posix(name: &str) -> Option<TimeZone> {
+    // The label of a zone such as `<+05:30>-05:30` has no effect, and POSIX allows no colon in it.
+    let name = name
+        .split_once('>')
+        .filter(|_| name.starts_with('<'))
+        .filter(|(label, _)| label.contains(':'))
+        .map_or(name, |(_, rules)| rules);
     let has_label = name.starts_with(|first: char| first.is_ascii_alphabetic() || first == '<');
     TimeZone::posix(&format!("{}{name}", if has_label { "" } else { "UTC" })).ok()
 }
 
-fn offset_text(micros: i64) -> String {
+pub(crate) fn offset_text(micros: i64) -> String {
     let (sign, micros) = (if micros < 0 { '-' } else { '+' }, micros.abs());
     let mut text = format!("{sign}{:02}", micros / HOUR);
     if micros % HOUR != 0 {
@@ -80,7 +86,7 @@ impl SessionZone {
         let name = match text.parse::<f64>() {
             Ok(hours) if hours.abs() < 24.0 => {
                 let offset = (hours * 3600.0) as i64 * SECOND;
-                format!("<{:.3}>{}", offset_text(offset), offset_text(-offset))
+                format!("<{}>{}", offset_text(offset), offset_text(-offset))
             }
             _ => text.to_owned(),
         };
@@ -104,6 +110,19 @@ impl SessionZone {
         // The zone's rules end a day before our timestamps do.
         let utc = utc.min(jiff::Timestamp::MAX.as_microsecond() - SECOND);
         time::to_local(utc, &self.zone).map_or(0, |local| local - utc)
+    }
+
+    /// Returns the abbreviation of the zone at an instant, such as `CEST`.
+    pub(crate) fn abbreviation(&self, utc: i64) -> String {
+        if let Some((label, _)) = self
+            .name
+            .strip_prefix('<')
+            .and_then(|name| name.split_once('>'))
+        {
+            return label.to_owned();
+        }
+        let instant = jiff::Timestamp::from_microsecond(utc).unwrap_or(jiff::Timestamp::MAX);
+        self.zone.to_offset_info(instant).abbreviation().to_owned()
     }
 
     pub(crate) fn to_local(&self, utc: i64) -> i64 {

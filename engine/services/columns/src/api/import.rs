@@ -204,6 +204,7 @@ async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         start: 0,
         options: options.clone(),
         is_clickhouse: false,
+        forced_nulls: Default::default(),
         zone: Default::default(),
         import: Some(import),
     }));

@@ -309,6 +309,20 @@ impl sql::Catalog for Scene {
         self.view_of(name, &|column| Some(column.field.name.clone()))
     }
 
+    fn primary_key(&self, name: &Name) -> Vec<usize> {
+        let (None, Ok((_, table))) = (self.system_name(name), self.storage(name)) else {
+            return Vec::new();
+        };
+        let schema = table.schema();
+        let key = schema
+            .details
+            .keys
+            .iter()
+            .find(|key| key.kind == sql::command::KeyKind::Primary);
+        key.map(|key| schema.places(&key.columns))
+            .unwrap_or_default()
+    }
+
     fn function(&self, name: &str, arguments: usize) -> Option<ExternalFunction> {
         functions::find(self, name, arguments)
     }

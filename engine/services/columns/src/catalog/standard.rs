@@ -102,6 +102,7 @@ fn of_type(ty: SqlType) -> Row {
         (_, Subtype::Varchar(length @ 1..) | Subtype::Char(length @ 1..)) => {
             row![character_maximum_length: i64::from(length)]
         }
+        _ if ty == SqlType::NUMERIC => row![numeric_precision_radix: 10i64],
         (Type::Decimal(precision, scale), _) => number(precision, 10, Some(scale.into())),
         (Type::Int16, _) => number(16, 2, Some(0)),
         (Type::Int32, _) => number(32, 2, Some(0)),

@@ -11,6 +11,8 @@ use holdfast_tabular::{DateOrder, Day, Mark, is_missing, number};
 pub(super) enum Reading {
     /// The same rules as for SQL string literals.
     Strict,
+    /// A decimal that must not be rounded.
+    Exact,
     /// Like `Strict`, but a timestamp may also be given as seconds since 1970.
     ClickHouse,
     /// Numbers use this decimal mark. Dates may have the year last, if the day/month order is known.
@@ -40,7 +42,9 @@ impl Reading {
             {
                 return Ok(((i64::from(seconds) * SECOND).into(), false));
             }
-            Reading::Strict | Reading::ClickHouse => return Ok((zone.read(ty, text)?, false)),
+            Reading::ClickHouse => return Ok((zone.read(ty, text)?, false)),
+            Reading::Strict => return Ok((zone.read_postgres(ty, text)?, false)),
+            Reading::Exact => return Ok((ty.read_exactly(text)?, false)),
             Reading::Lenient { mark, order } => (mark, order),
         };
         let text = text.trim();

@@ -181,6 +181,8 @@ fn strict<'a>(input: &Input, reopen: Reopen<'a, '_>, targets: Targets) -> Result
                 }
             }
             records.syntax.width = Some(names.len());
+            records.forced_null = cell_indexes(&names, &input.forced_nulls.null)?;
+            records.forced_not_null = cell_indexes(&names, &input.forced_nulls.not_null)?;
             Box::new(records)
         }
         _ => {
@@ -411,4 +413,19 @@ fn survey(
             .for_each(|(at, guess)| guess.see(&record, at));
     }
     Ok((names, guesses))
+}
+
+/// Finds the columns of a `COPY` option among those that are copied.
+fn cell_indexes(names: &[String], columns: &[String]) -> Result<Vec<usize>> {
+    let index = |column: &String| {
+        let found =
+            holdfast_columnar::sql::statement::find_name(names.iter().map(String::as_str), column);
+        found.ok_or_else(|| {
+            ErrorKind::NoColumn.because(format!(
+                "column {} of FORCE_NULL or FORCE_NOT_NULL is not copied",
+                quote(column)
+            ))
+        })
+    };
+    columns.iter().map(index).collect()
 }

@@ -14,7 +14,8 @@ use holdfast_columnar::{
     self as columnar, Batches, Exchange,
     sql::{
         Array, Batch, Builder, Error, ErrorKind, Field, Result, SessionZone, Type, Value, cast,
-        quote, statement::CopyOptions,
+        quote,
+        statement::{CopyOptions, ForcedNulls},
     },
 };
 use holdfast_tabular::{Options, Window};
@@ -49,6 +50,8 @@ pub(crate) struct Input {
     pub start: u64,
     /// The format options. For an import, the format may be empty.
     pub options: CopyOptions,
+    /// The columns in which CSV's quotes do not decide what is null.
+    pub forced_nulls: ForcedNulls,
     /// Whether this is a ClickHouse insert, in which a null in a non-nullable column becomes its default.
     pub is_clickhouse: bool,
     /// The time zone of a `timestamptz` without an offset.
@@ -263,12 +266,14 @@ impl Input {
         }
     }
 
-    /// Opens the input. `targets` is `None` if the rows are for a new table.
+    /// Opens the input. `targets` is `None` if the rows are for a new table. `COPY` rejects a value that the `exact` columns
+    /// would have to round, while an import reports it.
     pub fn open<'a>(
         &'a self,
         job: &'a Job<'_, '_>,
         unpacked: Option<&'a Spool>,
         targets: Option<Targets>,
+        exact: Vec<String>,
         report: &mut Report,
     ) -> Result<Source<'a>> {
         let spool = unpacked.unwrap_or(&self.spool);
@@ -291,6 +296,7 @@ impl Input {
             (None, "binary", Some(targets)) => binary::read_copy(
                 reader(),
                 targets.iter().map(|(field, _)| field.clone()).collect(),
+                exact,
             )?,
             _ => {
                 let reopen = || match &self.import {
@@ -300,7 +306,14 @@ impl Input {
                         Window::open(reader(), Some(holdfast_tabular::UTF_8)).map_err(table_error)
                     }
                 };
-                let converter = layout::open(self, &reopen, targets, job, report)?;
+                let mut converter = layout::open(self, &reopen, targets, job, report)?;
+                for column in &mut converter.columns {
+                    if column.reading == cells::Reading::Strict
+                        && exact.contains(&column.field.name)
+                    {
+                        column.reading = cells::Reading::Exact;
+                    }
+                }
                 return Ok(Source {
                     fields: converter.fields(),
                     rows: Rows::Texts(converter),

@@ -33,6 +33,10 @@ pub(super) struct Separated<'a> {
     pub keeps_spaces: bool,
     /// Whether empty rows are returned even in lenient mode.
     pub keeps_empty_rows: bool,
+    /// The indexes of the cells in which the null string is null even in quotes.
+    pub forced_null: Vec<usize>,
+    /// The indexes of the cells in which the null string is text even without quotes.
+    pub forced_not_null: Vec<usize>,
 }
 
 impl<'a> Separated<'a> {
@@ -48,6 +52,8 @@ impl<'a> Separated<'a> {
             header: None,
             keeps_spaces: false,
             keeps_empty_rows: false,
+            forced_null: Vec::new(),
+            forced_not_null: Vec::new(),
         }
     }
 
@@ -71,8 +77,13 @@ impl<'a> Separated<'a> {
                     record.cells.len() + 1
                 ));
             }
+            let index = record.cells.len();
             let cell = match written.form {
+                Form::Bare if self.forced_not_null.contains(&index) => {
+                    Cell::Plain(record.add(written.text))
+                }
                 Form::Bare => self.plain(written.text, record),
+                _ if self.forced_null.contains(&index) => self.plain(&written.unescaped(), record),
                 _ => Cell::Plain(record.add(&written.unescaped())),
             };
             record.cells.push(cell);

@@ -8,7 +8,10 @@ mod text;
 use crate::clickhouse::{native::NativeWriter, type_name};
 use holdfast_columnar::{
     Exchange, Exporter,
-    sql::{Batch, Builder, Dialect, Error, Field, Result, SqlType, Type, Value, list},
+    sql::{
+        Batch, Builder, Dialect, Error, Field, Result, SessionZone, SqlType, Subtype, Type, Value,
+        list,
+    },
 };
 use spreadsheet::Spreadsheet;
 pub(crate) use text::{Separated, Spelling};
@@ -103,6 +106,35 @@ impl<E: Encode> Encode for WithLists<E> {
     }
 }
 
+/// An encoder that removes the trailing zeros of `numeric` without a precision before it passes rows on.
+struct Trimming {
+    types: Vec<SqlType>,
+    inner: Box<dyn Encode>,
+}
+
+fn trimming(inner: Box<dyn Encode>, types: &[SqlType]) -> Box<dyn Encode> {
+    Box::new(Trimming {
+        types: types.to_vec(),
+        inner,
+    })
+}
+
+impl Encode for Trimming {
+    fn rows(&mut self, batch: &Batch, out: &mut Vec<u8>) -> Result<()> {
+        let mut batch = batch.clone();
+        for (column, ty) in batch.columns.iter_mut().zip(&self.types) {
+            if ty.subtype == Subtype::Numeric {
+                *column = ty.for_output(column.clone(), &SessionZone::default());
+            }
+        }
+        self.inner.rows(&batch, out)
+    }
+
+    fn end(&mut self, out: &mut Vec<u8>) -> Result<()> {
+        self.inner.end(out)
+    }
+}
+
 /// Renames duplicate columns, for formats that identify columns by name.
 fn with_unique_names(fields: &[Field]) -> Vec<Field> {
     let mut unique: Vec<Field> = Vec::new();
@@ -160,7 +192,7 @@ pub(crate) fn encoder(
                 .collect()
         }));
         if is_ours {
-            return Box::new(lines);
+            return trimming(Box::new(lines), types);
         }
         lines.escaped = types.iter().map(|ty| ty.subtype.is_composite()).collect();
         Box::new(WithLists {
@@ -174,16 +206,17 @@ pub(crate) fn encoder(
             separated(Separated::csv(fields, spelling, headers > 0)),
             "text/csv; charset=utf-8",
         ),
-        "spreadsheet" if is_ours => (Box::new(Spreadsheet::new(fields)), "text/csv; charset=utf-8"),
+        "spreadsheet" if is_ours => (trimming(Box::new(Spreadsheet::new(fields)), types), "text/csv; charset=utf-8"),
         "tsv" | "tabseparated" => (
             separated(Separated::tsv(fields, spelling, headers > 0)),
             "text/tab-separated-values; charset=utf-8",
         ),
-        "json" if is_ours => (json(json::Shape::Ours), "application/json"),
+        "json" if is_ours => (trimming(json(json::Shape::Ours), types), "application/json"),
         "json" => (json(json::Shape::Objects), "application/json"),
         "jsoncompact" => (json(json::Shape::Arrays), "application/json"),
         "jsonl" | "ndjson" | "jsonlines" | "jsoneachrow" => {
-            (json(json::Shape::Lines), "application/x-ndjson")
+            let lines: Box<dyn Encode> = json(json::Shape::Lines);
+(if is_ours { trimming(lines, types) } else { lines }, "application/x-ndjson")
         }
         "parquet" => (
             exported(Exchange::Parquet)?,
@@ -203,7 +236,8 @@ pub(crate) fn encoder(
         ),
         "null" => (Box::new(Nothing), TEXT),
         _ if bare == "table" || bare.starts_with("pretty") => {
-            (Box::new(table::Table::new(fields)), TEXT)
+            let table: Box<dyn Encode> = Box::new(table::Table::new(fields));
+(if is_ours { trimming(table, types) } else { table }, TEXT)
         }
         _ if is_ours => return Err(holdfast_columnar::sql::ErrorKind::Unsupported.because(
             format!(

@@ -40,7 +40,7 @@ impl Encode for Spreadsheet {
                 cell.clear();
                 Spelling::Usual.write(array, row, field.ty, &mut cell);
                 // A negative number must stay a number.
-                let quoting = if matches!(array, Array::Text(_)) {
+                let quoting = if matches!(array, Array::Text(_)) && !field.ty.is_number() {
                     Quoting::Spreadsheet
                 } else {
                     Quoting::Minimal

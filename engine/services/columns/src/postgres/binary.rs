@@ -71,6 +71,10 @@ pub(super) fn write(value: &Value, ty: SqlType, out: &mut Vec<u8>) -> Result<()>
             }
         }
         None if ty.subtype.is_oid() => out.extend((value.int() as u32).to_be_bytes()),
+        None if ty.subtype == Subtype::Numeric => {
+            let (ty, value) = ty.trimmed(value);
+            write_plain(&value, ty, out);
+        }
         None => {
             // `jsonb` starts with a version byte.
             out.extend((ty.subtype == Subtype::Jsonb).then_some(1));
@@ -145,7 +149,7 @@ pub(super) fn decimal(text: &str) -> Result<(Type, Value)> {
         (ty, value) if let Some((whole, scale)) = ty.digits() => {
             Ok((Type::decimal(whole, scale), value))
         }
-        _ => Type::NUMERIC.read(text).map(|value| (Type::NUMERIC, value)),
+        _ => Type::read_decimal(text),
     }
 }
 
@@ -297,10 +301,11 @@ pub(crate) fn exactly(input: &mut impl Read, length: usize) -> Result<Vec<u8>> {
     }
 }
 
-/// Reads the rows of a binary `COPY`.
+/// Reads the rows of a binary `COPY`. The decimals of the `exact` columns must not be rounded.
 pub(crate) fn read_copy<'a>(
     mut input: impl BufRead + 'a,
     fields: Vec<Field>,
+    exact: Vec<String>,
 ) -> Result<(Vec<Field>, Batches<'a>)> {
     if exactly(&mut input, COPY_HEAD.len())? != COPY_HEAD {
         return Err(ErrorKind::Value.because("the data is not in COPY binary format"));
@@ -321,6 +326,12 @@ pub(crate) fn read_copy<'a>(
                 |field: &Field| match usize::try_from(Fields(&exactly(&mut input, 4)?).int()?) {
                     Ok(length) if length > 64 << 20 => {
                         Err(ErrorKind::Limit.because("a value exceeds 64 MiB"))
+                    }
+                    Ok(length) if exact.contains(&field.name) => {
+                        size += length;
+                        field
+                            .ty
+                            .read_exactly(&decimal_text(Fields(&exactly(&mut input, length)?))?)
                     }
                     Ok(length) => {
                         read(&exactly(&mut input, length)?, field.ty).inspect(|_| size += length)

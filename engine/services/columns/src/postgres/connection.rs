@@ -340,6 +340,7 @@ impl Connection {
                         spool,
                         start: 0,
                         options: options.clone(),
+                        forced_nulls: request.forced_nulls.clone(),
                         is_clickhouse: false,
                         zone: self.zone(),
                         import: None,

@@ -70,7 +70,7 @@ fn parameter(
         (Some(bytes), _) if is_binary => binary::parameter(bytes, oid),
         (Some(bytes), _) if !is_declared => Ok((Type::Text, utf8(bytes)?.into())),
         (Some(bytes), Type::Decimal(..)) => binary::decimal(utf8(bytes)?),
-        (Some(bytes), _) => Ok((ty, zone.read(ty, utf8(bytes)?)?)),
+        (Some(bytes), _) => Ok((ty, zone.read_postgres(ty, utf8(bytes)?)?)),
     }
 }
 

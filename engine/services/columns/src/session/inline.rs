@@ -66,7 +66,11 @@ pub(super) fn is_plain_table(schema: &Schema) -> bool {
         && schema.details.checks.is_empty()
         && schema.columns.iter().all(|column| {
             let subtype = schema.type_of(column).subtype;
-            column.default.is_none() && matches!(subtype, Subtype::None | Subtype::Varchar(_))
+            column.default.is_none()
+                && matches!(
+                    subtype,
+                    Subtype::None | Subtype::Varchar(_) | Subtype::Numeric
+                )
         })
 }
 

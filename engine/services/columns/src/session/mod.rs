@@ -40,13 +40,16 @@ use holdfast_columnar::{
     Done, Draft, Key, Step, Temporary,
     sql::{
         Command, Dialect, ErrorKind, Reservation, Result, SqlType, Statement, Type, Value,
-        statement::{Assignment, Parsed},
+        command::Write,
+        statement::{Assignment, ForcedNulls, Parsed},
     },
 };
 use holdfast_host::BoxFuture;
 pub(crate) use settings::{REPORTED, Settings, WORKERS, is_listed};
 use std::{net::SocketAddr, sync::Arc};
 
+/// The first data version that can read a column of `numeric` without a precision.
+const NUMERIC_SINCE: u32 = 29;
 /// The maximum number of attempts for a single-statement transaction that hits conflicts.
 const ATTEMPTS: u32 = 20;
 /// The maximum memory of a parsed statement, as a multiple of `columns.query_bytes`, and the least that this can be.
@@ -66,6 +69,8 @@ pub(crate) struct Request {
     pub parameters: Parameters,
     /// The rows of a [`Statement::CopyIn`].
     pub input: Option<Arc<Input>>,
+    /// The options `FORCE_NULL` and `FORCE_NOT_NULL` of a [`Statement::CopyIn`].
+    pub forced_nulls: ForcedNulls,
     /// See [`inline::is_literal_insert`].
     pub is_literal_insert: bool,
 }
@@ -77,6 +82,7 @@ impl<C: Into<Command>> From<C> for Request {
             assignments: Vec::new(),
             parameters: Vec::new(),
             input: None,
+            forced_nulls: ForcedNulls::default(),
             is_literal_insert: false,
         }
     }
@@ -111,6 +117,8 @@ struct Transaction {
     is_explicit: bool,
     has_failed: bool,
     has_snapshot: bool,
+    /// Whether the current statement continues with the snapshot that it has taken.
+    holds_snapshot: bool,
     /// Whether a write statement has run, even if it changed nothing.
     has_written: bool,
     /// The transaction's copy of the session settings, including its modes.
@@ -224,6 +232,7 @@ impl Session {
             is_explicit: false,
             has_failed: false,
             has_snapshot: false,
+            holds_snapshot: false,
             has_written: false,
             settings: self.settings.begin(),
             now: self.columns.now(),
@@ -313,6 +322,7 @@ impl Session {
             }
             Ok(Request {
                 assignments: parsed.assignments,
+                forced_nulls: parsed.forced_nulls,
                 is_literal_insert,
                 ..parsed.command.into()
             })
@@ -382,6 +392,7 @@ impl Session {
         let (host, used) = (self.columns.host(), transaction.draft.uploads().to_vec());
         let began = host.now();
         let finished = transaction.draft.finish(self.key.clone(), transaction.rows);
+        self.check_version(&finished.steps).await?;
         let changes = self.audited.map(|remote| (remote, finished.summary()));
         let is_definition = |step: &Step| !matches!(step, Step::Insert(..) | Step::Delete(..));
         let definitions = finished
@@ -432,6 +443,17 @@ impl Session {
         )
     }
 
+    /// Rejects definitions that a member of the cluster could not read.
+    async fn check_version(&self, steps: &[Step]) -> Result<()> {
+        let is_new = |step: &Step| matches!(step, Step::Create(_, schema) | Step::Redefine(_, schema) if !rows::unconstrained_columns(schema).is_empty());
+        if !steps.iter().any(is_new) || self.columns.supports(NUMERIC_SINCE).await {
+            return Ok(());
+        }
+        Err(ErrorKind::Unavailable.because(
+            "numeric without a precision is not available until all members of the cluster are upgraded; use a type such as numeric(38,9)",
+        ))
+    }
+
     /// Keeps the state of a committed transaction.
     fn keep(
         &mut self,
@@ -476,6 +498,7 @@ impl Session {
         }
         // A batch of inserts does not need a linearizable read for each statement.
         let keeps_snapshot = modes.is_repeatable
+            || transaction.holds_snapshot
             || !reads
                 && matches!(statement, Command::Write(write) if transaction.draft.has_changed(&write.table.within(&transaction.settings.schema())));
         if !(transaction.has_snapshot && keeps_snapshot) {
@@ -524,6 +547,26 @@ impl Session {
         }
     }
 
+    /// Runs `SELECT ... FOR UPDATE`. There are no locks: a transaction rewrites the rows instead, so that it conflicts with
+    /// any other that changes them before it ends.
+    async fn query_for_update(&mut self, request: &Request, claim: &Write) -> Result<Reply> {
+        if !self.transaction().is_explicit {
+            return self.query(request).await;
+        }
+        let claim = Request {
+            parameters: request.parameters.clone(),
+            ..claim.clone().into()
+        };
+        self.begin(&claim.command).await?;
+        self.change(Followup::Run(claim)).await?;
+
+        // A later snapshot could have rows that have not been rewritten.
+        self.transaction().holds_snapshot = true;
+        let reply = self.query(request).await;
+        self.transaction().holds_snapshot = false;
+        reply
+    }
+
     async fn carry_out(&mut self, request: &Request) -> Result<Reply> {
         match &*request.command {
             Command::Connection(_) => Err(ErrorKind::Unsupported
@@ -541,6 +584,9 @@ impl Session {
                     Command::Basic(Statement::Optimize(name)) => self.optimize(name.as_ref()).await,
                     _ => self.change(Followup::Run(request.clone())).await,
                 }
+            }
+            Command::Basic(Statement::Query(select)) if let Some(claim) = select.claim() => {
+                self.query_for_update(request, claim).await
             }
             _ => self.query(request).await,
         }

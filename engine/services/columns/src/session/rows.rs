@@ -12,9 +12,9 @@ use crate::{
     job::Job,
 };
 use holdfast_columnar::{
-    Ids, Step,
+    Ids, Schema, Step,
     sql::{
-        ErrorKind, Field, Name, Reservation, Result, TableRules, WritePlan,
+        ErrorKind, Field, Name, Reservation, Result, Subtype, TableRules, WritePlan,
         command::{Lifetime, RelationKind, Write},
         statement::Target,
     },
@@ -150,6 +150,15 @@ fn targets(scene: &Scene, rules: &TableRules, names: &[String]) -> Result<Target
     rules.places(names)?.into_iter().map(target).collect()
 }
 
+/// Returns the names of the `numeric` columns that have no precision.
+pub(super) fn unconstrained_columns(schema: &Schema) -> Vec<String> {
+    let columns = schema
+        .columns
+        .iter()
+        .filter(|column| schema.type_of(column).subtype == Subtype::Numeric);
+    columns.map(|column| column.field.name.clone()).collect()
+}
+
 /// Inserts the rows of a file. An import creates the table if it does not exist.
 pub(super) fn load(
     job: &Job<'_, '_>,
@@ -174,6 +183,10 @@ pub(super) fn load(
         job,
         unpacked.as_ref(),
         targets.transpose()?,
+        known
+            .as_ref()
+            .map(|table| unconstrained_columns(&table.schema))
+            .unwrap_or_default(),
         &mut changes.report,
     )?;
 

@@ -153,3 +153,79 @@ fn another_session_cancels_a_query() {
         assert!(slow.join().unwrap().unwrap_err().0.contains("57014"));
     });
 }
+
+#[test]
+fn numeric_without_a_precision_neither_adds_nor_drops_digits() {
+    let Some((node, mut client, _)) = connect("numeric") else {
+        return;
+    };
+    script(&mut client, "
+        CREATE TABLE t (n numeric, fixed numeric(38,9))
+        INSERT INTO t VALUES (7, 7), ('2.5', 0.0000000004), (1e3, NULL)
+        SELECT n, fixed FROM t ORDER BY n => 2.5,0.000000000;7,7.000000000;1000,null
+        SELECT 'a' || n, n * 2, to_json(n), coalesce(n, 0)::varchar, abs(-n) FROM t WHERE n = 7 => a7,14,7,7,7
+        SELECT sum(n), max(n)::text FROM t => 1009.5,1000
+        INSERT INTO t (n) VALUES (0.0000000004) !! decimal places
+        INSERT INTO t (n) VALUES ('4e-10') !! decimal places
+        INSERT INTO t (n) VALUES (4e-10::float8) !! decimal places
+        UPDATE t SET n = n / 3 !! decimal places
+        UPDATE t SET n = round(n / 3, 4) WHERE n = 7 RETURNING n => 2.3333
+        SELECT '{1,0.0000000004}'::numeric[] !! decimal places
+        SELECT x::numeric FROM (VALUES ('0.12345678949')) v(x) !! decimal places
+        SELECT round(x::numeric, 2) FROM (VALUES ('0.1249999999999')) v(x) => 0.12
+        SELECT '2.30e-11'::numeric, 2.3e-11::float8::numeric, (0.1::float8 + 0.2)::numeric => 0.0000000000230,0.000000000023,0.3
+        SELECT format_type(atttypid, atttypmod) FROM pg_attribute WHERE attrelid = 't'::regclass AND attnum > 0 ORDER BY attnum => numeric;numeric(38,9)
+    ");
+    assert_eq!(crate::rows(&node.engine, "SELECT max(n) FROM t"), "1000");
+}
+
+#[test]
+fn a_primary_key_determines_the_other_columns_of_a_group() {
+    let Some((_node, mut client, _)) = connect("dependent-columns") else {
+        return;
+    };
+    script(&mut client, "
+        CREATE TABLE t (a int, b int, name text, PRIMARY KEY (a, b))
+        INSERT INTO t VALUES (1, 1, 'x'), (1, 2, 'y')
+        SELECT name, count(*) FROM generate_series(1, 3) g LEFT JOIN t ON b = g GROUP BY a, b ORDER BY name => x,1;y,1;null,1
+        SELECT name FROM t GROUP BY a !! must appear in the GROUP BY
+        SELECT name FROM t GROUP BY ROLLUP (a, b) !! must appear in the GROUP BY
+        SELECT u.name FROM t, t u GROUP BY t.a, t.b !! must appear in the GROUP BY
+    ");
+}
+
+#[test]
+fn for_update_conflicts_with_changes_of_its_rows() {
+    let Some((_node, mut one, mut other)) = connect("for-update") else {
+        return;
+    };
+    script(
+        &mut one,
+        "
+        CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, n int)
+        INSERT INTO t (n) VALUES (10), (20)
+        SELECT n FROM t FOR UPDATE SKIP LOCKED !! SKIP LOCKED
+        SELECT 1 FROM t, t u FOR UPDATE !! one table
+        BEGIN
+        SELECT n FROM t x WHERE x.id = 1 FOR UPDATE OF x => 10
+    ",
+    );
+    script(&mut other, "UPDATE t SET n = 21 WHERE id = 2");
+    script(
+        &mut one,
+        "
+        UPDATE t SET n = 11 WHERE id = 1
+        COMMIT
+        BEGIN
+        SELECT n FROM t WHERE id = 1 FOR UPDATE => 11
+    ",
+    );
+    script(&mut other, "UPDATE t SET n = 12 WHERE id = 1");
+    script(
+        &mut one,
+        "
+        COMMIT !! 40001
+        SELECT id, n FROM t ORDER BY id => 1,12;2,21
+    ",
+    );
+}

@@ -20,7 +20,8 @@ use sqlparser::ast::{self, FunctionArgumentClause, FunctionArguments};
 /// The names of the aggregate functions. With the suffix `If`, each takes a condition as its last argument.
 pub(super) const NAMES: &str = "count sum avg min max bool_and bool_or every any any_value uniq uniqexact approx_count_distinct var_samp variance varsamp var_pop varpop \
     stddev stddev_samp stddevsamp stddev_pop stddevpop corr covar_pop covar_samp string_agg median quantile quantileexact quantile_cont quantile_disc percentile_cont \
-    percentile_disc arg_min argmin min_by arg_max argmax max_by mode array_agg grouparray groupuniqarray json_agg jsonb_agg json_object_agg jsonb_object_agg quantiles regr_slope regr_intercept regr_r2";
+    percentile_disc arg_min argmin min_by arg_max argmax max_by mode array_agg grouparray groupuniqarray json_agg jsonb_agg json_object_agg jsonb_object_agg quantiles regr_slope regr_intercept regr_r2 \
+regr_count regr_avgx regr_avgy regr_sxx regr_syy regr_sxy";
 
 const WHOLE_SUM: Type = Type::Decimal(Type::MAX_DIGITS, 0);
 
@@ -134,6 +135,9 @@ impl<'a> Planner<'a> {
                 .map(|condition| self.condition(condition))
                 .transpose()?,
         );
+        if let Some(marker) = self.counted_row(function)? {
+            return Ok((over, vec![marker]));
+        }
         Ok((
             over,
             self.exprs(
@@ -196,7 +200,7 @@ impl<'a> Planner<'a> {
                 let values = over.order[0].expr.clone();
                 self.folded(Fold::Mode, values.clone(), values.ty, over)
             }
-            ("regr_slope" | "regr_intercept" | "regr_r2", 2) => {
+            (_, 2) if name.starts_with("regr_") => {
                 let (y, x) = (
                     float(self, arguments.remove(0))?,
                     float(self, arguments.remove(0))?,
@@ -252,16 +256,14 @@ impl<'a> Planner<'a> {
                 self.covariance(name, [one, other], fewer, over)
             }
             ("string_agg", 2) => {
-                let (text, separator) = (
-                    self.convert(arguments.remove(0), Type::Text)?,
-                    self.known(arguments.remove(0), Type::Text)?,
-                );
-                self.folded(
-                    Fold::Joined(separator.bytes().to_vec()),
-                    text,
-                    Type::Text,
-                    over,
-                )
+                let ty = if arguments[0].ty == Type::Bytes && !self.is_clickhouse() {
+                    Type::Bytes
+                } else {
+                    Type::Text
+                };
+                let text = self.convert(arguments.remove(0), ty)?;
+                let separator = self.known(arguments.remove(0), ty)?;
+                self.folded(Fold::Joined(separator.bytes().to_vec()), text, ty, over)
             }
             ("arg_min" | "argmin" | "min_by" | "arg_max" | "argmax" | "max_by", 2) => {
                 let (value, key) = (arguments.remove(0), arguments.remove(0));
@@ -273,6 +275,11 @@ impl<'a> Planner<'a> {
                     SortKey::ascending(value.clone()),
                 ];
                 self.folded(Fold::First, key, value.ty, over)
+            }
+            ("percentile_cont" | "percentile_disc", 1)
+                if over.order.len() == 1 && !self.is_clickhouse() =>
+            {
+                self.percentiles(name, arguments.remove(0), over)
             }
             ("percentile_cont" | "percentile_disc", 1) if over.order.len() == 1 => {
                 self.percentile(name, over.order[0].expr.clone(), arguments.remove(0), over)
@@ -378,6 +385,17 @@ impl<'a> Planner<'a> {
         let mut variance =
             |of: &Expr| self.folded(Fold::Variance(0), of.clone(), Type::Float64, over);
         let (variance_y, variance_x) = (variance(&y)?, variance(&x)?);
+        if !matches!(name, "regr_slope" | "regr_intercept" | "regr_r2") {
+            let count = self.folded(Fold::Count, Expr::int(1), Type::Int64, over)?;
+            return match name {
+                "regr_count" => Ok(count),
+                "regr_avgx" => self.average(x, over),
+                "regr_avgy" => self.average(y, over),
+                "regr_sxx" => Ok(numbers(Multiply, variance_x, count)),
+                "regr_syy" => Ok(numbers(Multiply, variance_y, count)),
+                _ => Ok(numbers(Multiply, covariance, count)),
+            };
+        }
         let slope = numbers(
             Divide,
             covariance.clone(),
@@ -403,16 +421,50 @@ impl<'a> Planner<'a> {
         }
     }
 
-    fn percentile(&mut self, name: &str, values: Expr, share: Expr, over: &Over) -> Result<Expr> {
-        let share = match self.known(share, Type::Float64)? {
-            Value::Null => 0.5,
-            share if (0.0..=1.0).contains(&share.float()) => share.float(),
-            _ => {
-                return invalid(format!(
-                    "the fraction argument of {name} must be between 0 and 1"
-                ));
-            }
+    /// Binds PostgreSQL's percentile of one fraction, or of each in an array.
+    fn percentiles(&mut self, name: &str, shares: Expr, over: &Over) -> Result<Expr> {
+        let values = over.order[0].expr.clone();
+        if let Some(element) = shares.sql_type().element() {
+            let Some(text @ Value::Text(_)) = shares.value() else {
+                return Err(Error::unsupported(format!(
+                    "{name} with an array that is not constant"
+                )));
+            };
+            let shares = crate::list::read(element.ty, &text.text())?.into_iter();
+            let results = shares
+                .map(|share| self.percentiles(name, Expr::literal(element.ty, share), over))
+                .collect::<Result<_>>()?;
+            let count = self.folded(Fold::Count, values, Type::Int64, over)?;
+            let has_rows = self.compare(crate::expr::Comparison::Greater, count, Expr::int(0))?;
+            return Ok(self.array(results)?.only_if(has_rows));
+        }
+
+        let is_known = Expr::literal(Type::Bool, !shares.value().is_some_and(Value::is_null));
+        let result = if name == "percentile_cont" && values.ty == Type::Interval {
+            let share = self.fraction(name, shares)?;
+            self.folded(Fold::Percentile(share), values, Type::Interval, over)?
+        } else {
+            self.percentile(name, values, shares, over)?
         };
+        Ok(if is_known.value() == Some(&true.into()) {
+            result
+        } else {
+            result.only_if(is_known)
+        })
+    }
+
+    fn fraction(&mut self, name: &str, share: Expr) -> Result<f64> {
+        match self.known(share, Type::Float64)? {
+            Value::Null => Ok(0.5),
+            share if (0.0..=1.0).contains(&share.float()) => Ok(share.float()),
+            _ => invalid(format!(
+                "the fraction argument of {name} must be between 0 and 1"
+            )),
+        }
+    }
+
+    fn percentile(&mut self, name: &str, values: Expr, share: Expr, over: &Over) -> Result<Expr> {
+        let share = self.fraction(name, share)?;
         match name {
             "percentile_disc" | "quantile_disc" => self.folded(
                 Fold::DiscretePercentile(share),
@@ -481,13 +533,18 @@ impl<'a> Planner<'a> {
         let mut var = self.var("", ty, fold != Fold::Count);
         var.subtype = match fold {
             Fold::First => over.order[over.order.len() - 1].expr.subtype,
-            Fold::Sum if argument.subtype == Subtype::Hours => Subtype::Hours,
+            Fold::Sum if matches!(argument.subtype, Subtype::Hours | Subtype::Numeric) => {
+                argument.subtype
+            }
             Fold::Min | Fold::Max | Fold::Mode | Fold::DiscretePercentile(_) => argument.subtype,
             _ => Subtype::None,
         };
         if let Some(window) = &over.window {
+            let is_unordered =
+                matches!(fold, Fold::Variance(_) | Fold::Joined(_)) && over.order.is_empty();
+            let is_supported = is_simple || is_unordered && !self.is_clickhouse();
             refuse([
-                (!is_simple, "using this aggregate as a window function"),
+                (!is_supported, "using this aggregate as a window function"),
                 (over.distinct, "DISTINCT in a window function"),
             ])?;
             return self.add_window(
@@ -503,9 +560,13 @@ impl<'a> Planner<'a> {
             .iter()
             .flat_map(|entry| entry.expr.columns())
             .collect();
-        let is_outer = !argument.columns().is_empty()
-            && !argument.uses(&own)
-            && self.scope().early_subqueries.is_empty();
+        let mut used = argument.columns();
+        for subquery in self.scope().early_subqueries.iter_mut().rev() {
+            if used.remove(&subquery.result.id) {
+                used.extend(subquery.plan.outer_columns());
+            }
+        }
+        let is_outer = !used.is_empty() && used.is_disjoint(&own);
         refuse([(
             is_outer,
             "an aggregate that references only outer query columns",

@@ -152,7 +152,15 @@ impl<'a> Planner<'a> {
 
     pub(super) fn subscript(&mut self, value: Expr, index: Expr) -> Result<Expr> {
         match value.subtype {
-            Subtype::Jsonb => self.json_member(value, index),
+            Subtype::Jsonb => {
+                // A subscript is an element of a path: it is a name or an index, depending on the value.
+                let path = typed(
+                    ":array",
+                    SqlType::TEXTS,
+                    vec![self.convert(index, Type::Text)?],
+                );
+                Ok(typed(":json_path", SqlType::JSONB, vec![value, path]))
+            }
             Subtype::Map(..) => self.map_value(value, index),
             _ if self.is_clickhouse() => self.element_or_zero(value, index),
             // The catalogue's names are text here. In PostgreSQL, their first character has the subscript 0.

@@ -97,6 +97,9 @@ impl<'a> Planner<'a> {
         if let ("array", FunctionArguments::Subquery(query)) = (&*name, &function.args) {
             return self.array_of_query(query);
         }
+        if let Some(value) = self.variadic_call(&name, &function.args)? {
+            return Ok(value);
+        }
         let arguments = self.exprs(arguments_of(&function.args)?)?;
         self.set_in_select(&name, &arguments)?
             .map_or_else(|| self.call(&name, arguments), Ok)
@@ -162,6 +165,11 @@ impl<'a> Planner<'a> {
         }
         if self.is_clickhouse()
             && let Some(value) = self.clickhouse_function(name, &arguments)?
+        {
+            return Ok(value);
+        }
+        if !self.is_clickhouse()
+            && let Some(value) = self.postgres_function(name, &arguments)?
         {
             return Ok(value);
         }
@@ -421,6 +429,9 @@ impl<'a> Planner<'a> {
                 unit.to_lowercase()
             )));
         }
+        if !self.is_clickhouse() {
+            return self.extract_field(unit.trim_matches('\''), time);
+        }
         let unit = unit.trim_matches('\'').to_lowercase();
         let unit = if Interval::of_unit(&unit).is_some() {
             unit.trim_end_matches('s')
@@ -443,9 +454,11 @@ impl<'a> Planner<'a> {
     }
 
     /// Binds a call to a function in the table of built-in scalar functions.
-    fn listed(&mut self, name: &str, arguments: Vec<Expr>) -> Result<Expr> {
-        let Some(function) = Function::find(name) else {
+    pub(super) fn listed(&mut self, name: &str, arguments: Vec<Expr>) -> Result<Expr> {
+        let own = (!self.is_clickhouse()).then(|| Function::find(&format!("pg:{name}")));
+        let Some(function) = own.flatten().or_else(|| Function::find(name)) else {
             let names = Function::all()
+                .filter(|function| !function.is_internal() && function.name() != name)
                 .map(Function::name)
                 .chain(super::aggregates::NAMES.split(' '));
             return Err(ErrorKind::NoFunction.because(format!(

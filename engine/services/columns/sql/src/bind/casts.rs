@@ -5,10 +5,14 @@ use crate::{
     Error, ErrorKind, Result, SqlType, Subtype, Type, Value,
     eval::{can_cast, cast_value},
     expr::{Expr, Kind},
+    input::{has_own_syntax, interval},
     parse::type_of,
     time::Interval,
 };
 use sqlparser::ast::DataType;
+
+/// The representation of a float that is cast to `numeric`.
+const FLOAT_DIGITS: Type = Type::Decimal(Type::MAX_DIGITS, 18);
 
 fn cannot_cast<T>(from: SqlType, to: SqlType) -> Result<T> {
     Err(ErrorKind::Type.because(format!("cannot cast {from} to {to}")))
@@ -25,14 +29,25 @@ fn checked(call: Expr, argument_is_constant: bool) -> Result<Expr> {
 impl Planner<'_> {
     /// Binds `CAST`.
     pub(super) fn cast(&mut self, expr: Expr, written: &DataType) -> Result<Expr> {
-        let (to, text) = (type_of(written)?.0, written.to_string());
+        let to = type_of(written)?.0;
         let (from, ty) = (expr.sql_type(), to.ty);
         let is_whole = ty.is_integer() || to == SqlType::UINT64;
         match expr.value() {
             _ if self.is_clickhouse() && is_whole && expr.ty.is_number() => self
                 .call("trunc", vec![expr])
                 .and_then(|whole| self.convert(whole, to)),
-            _ if ty != Type::NUMERIC || text.contains('(') => {
+            _ if let DataType::Timestamp(Some(places @ ..6), _)
+            | DataType::Time(Some(places @ ..6), _) = written
+                && !self.is_clickhouse() =>
+            {
+                let unit = Expr::int(10i64.pow(6 - *places as u32));
+                Ok(planned(
+                    ":round_time",
+                    ty,
+                    vec![self.convert(expr, to)?, unit],
+                ))
+            }
+            _ if to != SqlType::NUMERIC => {
                 let converted = self.convert(expr, to)?;
                 Ok(if converted.subtype == Subtype::Widened {
                     converted.refined(Subtype::None)
@@ -40,6 +55,7 @@ impl Planner<'_> {
                     converted
                 })
             }
+            _ if !self.is_clickhouse() => self.cast_to_numeric(expr),
             // A cast to `numeric` without a precision keeps the digits of the value.
             Some(text @ Value::Text(_)) if is_open(&expr) => Type::read_number(&text.text())
                 .and_then(|(ty, value)| self.cast(Expr::literal(ty, value), written)),
@@ -49,6 +65,26 @@ impl Planner<'_> {
                     .digits()
                     .map_or(ty, |(whole, scale)| Type::decimal(whole, scale)),
             ),
+        }
+    }
+
+    /// Binds a cast to `numeric` without a precision, which keeps the digits of the value.
+    fn cast_to_numeric(&mut self, expr: Expr) -> Result<Expr> {
+        match (expr.value(), expr.ty.digits()) {
+            _ if expr.subtype == Subtype::Numeric => Ok(expr),
+            (_, Some((whole, scale))) => self.convert(expr, Type::decimal(whole, scale)),
+            (Some(text @ Value::Text(_)), _) if expr.ty == Type::Text => {
+                let (ty, value) = Type::read_decimal(&text.text())?;
+                Ok(Expr::literal(ty, value))
+            }
+            _ if expr.ty.is_float() => {
+                let is_constant = expr.value().is_some();
+                checked(
+                    planned(":float_numeric", FLOAT_DIGITS, vec![expr]).refined(Subtype::Numeric),
+                    is_constant,
+                )
+            }
+            _ => self.convert(expr, SqlType::NUMERIC),
         }
     }
 
@@ -91,6 +127,24 @@ impl Planner<'_> {
         if !can_cast(expr.ty, ty) {
             return cannot_cast(expr.sql_type(), ty.into());
         }
+        if expr.ty == Type::Text && has_own_syntax(ty) && !self.is_clickhouse() {
+            let is_hours = ty == Type::Interval
+                && is_open(&expr)
+                && expr
+                    .value()
+                    .is_some_and(|text| interval::is_in_hours(&text.text()));
+            let value = match expr.value() {
+                Some(text @ Value::Text(_)) => {
+                    Expr::literal(ty, self.zone.read_postgres(ty, &text.text())?)
+                }
+                _ => self.in_zone(":read_postgres", ty, vec![expr]),
+            };
+            return Ok(value.refined(if is_hours {
+                Subtype::Hours
+            } else {
+                Subtype::None
+            }));
+        }
         if let Some(cast) = self.zoned_cast(&expr, ty) {
             return checked(cast, expr.value().is_some());
         }
@@ -127,6 +181,9 @@ impl Planner<'_> {
                 return cannot_cast(from, to);
             }
             Subtype::Hours if is_text => planned(":hours_text", Type::Text, vec![expr]),
+            Subtype::Numeric if is_text && !self.is_clickhouse() => {
+                planned(":numeric_text", Type::Text, vec![expr])
+            }
             Subtype::Jsonb if to.ty.is_number() || to.ty == Type::Bool => {
                 let text = planned(":json_scalar", Type::Text, vec![expr]);
                 if to.ty.is_integer() {
@@ -161,6 +218,11 @@ impl Planner<'_> {
                 if !is_possible {
                     return cannot_cast(from, to);
                 }
+                let expr = if to.subtype == Subtype::Array(Type::NUMERIC) && !self.is_clickhouse() {
+                    planned(":numeric_elements", expr.ty, vec![expr])
+                } else {
+                    expr
+                };
                 checked(
                     planned(
                         ":array_cast",
@@ -185,6 +247,17 @@ impl Planner<'_> {
                 } else {
                     text
                 })
+            }
+            Subtype::Numeric if !self.is_clickhouse() => {
+                let plain = self.without_subtype(expr, to)?;
+                let may_round = plain.ty == Type::Text
+                    || plain.ty.is_float()
+                    || plain.ty.scale() > to.ty.scale();
+                if may_round {
+                    checked(planned(":numeric", to.ty, vec![plain]), is_constant)
+                } else {
+                    self.convert(plain, to.ty)
+                }
             }
             Subtype::UInt64 => {
                 let number = self.convert(expr, to.ty)?;

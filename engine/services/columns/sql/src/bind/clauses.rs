@@ -29,7 +29,10 @@ pub(super) fn check_query(query: &ast::Query) -> Result<()> {
         })
     );
     refuse([
-        (!locks.is_empty(), "FOR UPDATE"),
+        (
+            !locks.is_empty(),
+            "FOR UPDATE or FOR SHARE in this position",
+        ),
         (for_clause.is_some(), "FOR after a query"),
         (settings.is_some(), "SETTINGS in a subquery"),
         (format_clause.is_some(), "FORMAT in a subquery"),

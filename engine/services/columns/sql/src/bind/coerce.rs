@@ -30,7 +30,7 @@ pub(super) fn narrowest(expr: &Expr) -> Type {
 
 /// Returns the type that can hold the values of both types.
 fn common(one: SqlType, other: SqlType) -> Option<SqlType> {
-    use Subtype::{Char, Jsonb, Oid, Varchar};
+    use Subtype::{Char, Jsonb, Numeric, Oid, Varchar};
     if let (Some(one), Some(other)) = (one.element(), other.element()) {
         return common(one, other).map(SqlType::array);
     }
@@ -40,6 +40,7 @@ fn common(one: SqlType, other: SqlType) -> Option<SqlType> {
         (one, other) if one.is_composite() || other.is_composite() => return None,
         (one, other) if one.is_oid() && other.is_oid() => Oid,
         (Jsonb, _) | (_, Jsonb) if ty == Type::Json => Jsonb,
+        (Numeric, _) | (_, Numeric) if !ty.is_float() => Numeric,
         (Char(_), Varchar(_)) | (Varchar(_), Char(_)) => Char(0),
         _ => Subtype::None,
     }))
@@ -108,13 +109,25 @@ impl Planner<'_> {
                 ))
             })
         })?;
+        // Values that all have the same length keep their padding.
+        if let Some(length @ Subtype::Char(_)) = values.clone().next().map(|first| first.subtype)
+            && values.clone().all(|value| value.subtype == length)
+        {
+            all.subtype = length;
+        }
         if all.subtype == Subtype::Hours && values.clone().any(is_open) {
             all.subtype = Subtype::None;
         }
         // A number in a string literal must not be rounded to the scale of the other values.
         let written = values
             .filter(|value| has_fractions && is_open(value))
-            .filter_map(|value| Type::read_number(&value.value()?.text()).ok());
+            .filter_map(|value| {
+                let text = value.value()?.text();
+                let exact = Type::read_decimal(&text)
+                    .ok()
+                    .filter(|_| !self.is_clickhouse());
+                exact.or_else(|| Type::read_number(&text).ok())
+            });
         Ok(written.fold(all, |all, (ty, value)| {
             common(all, narrowest(&Expr::literal(ty, value)).into()).unwrap_or(all)
         }))
@@ -168,7 +181,11 @@ impl Planner<'_> {
                 sides[0].sql_type()
             )));
         }
+        let is_ordering = !matches!(comparison, Comparison::Equal | Comparison::NotEqual);
         let by_value = |side: Expr| match side.ty {
+            Type::Json if side.subtype == Subtype::Jsonb && is_ordering => {
+                planned(":jsonb_key", Type::Bytes, vec![side])
+            }
             Type::Json => planned(":canonical_json", Type::Text, vec![side]),
             _ if side.sql_type().element().is_some() => {
                 planned(":array_key", Type::Bytes, vec![side])

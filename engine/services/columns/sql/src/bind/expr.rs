@@ -126,6 +126,11 @@ impl<'a> Planner<'a> {
                     parts,
                 ))
             }
+            BinaryOp {
+                left,
+                op: BinaryOperator::Overlaps,
+                right,
+            } if !self.is_clickhouse() => self.overlaps([left, right]),
             BinaryOp { left, op, right } => match comparison_of(op) {
                 Some(comparison) => self.compare_written(comparison, left, right),
                 None => self.expr(left).and_then(|left| {
@@ -397,7 +402,20 @@ impl<'a> Planner<'a> {
                 if substring_from.is_none() {
                     arguments.insert(1, Expr::int(1));
                 }
-                let is_pattern = !special
+                if let [_, pattern, escape] = &arguments[..]
+                    && !special
+                    && !self.is_clickhouse()
+                    && escape.ty == Type::Text
+                    && pattern.ty == Type::Text
+                    && escape
+                        .value()
+                        .is_some_and(|escape| escape.text().parse::<i64>().is_err())
+                {
+                    let parts = arguments.split_off(1);
+                    arguments.push(self.call(":similar_pattern", parts)?);
+                    return self.call(":substring", arguments);
+                }
+                let is_pattern = (!special || !self.is_clickhouse())
                     && arguments.len() == 2
                     && arguments[1].ty == Type::Text
                     && arguments[1]
@@ -548,6 +566,9 @@ impl<'a> Planner<'a> {
             last_field,
             fractional_seconds_precision,
         } = interval;
+        if let Some(literal) = self.qualified_interval(interval)? {
+            return Ok(literal);
+        }
         refuse([
             (last_field.is_some(), "INTERVAL ... TO"),
             (

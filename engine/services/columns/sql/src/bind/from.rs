@@ -418,6 +418,16 @@ impl<'a> Planner<'a> {
         check_function_name(written)?;
         let function = self.object_name(written)?.table;
         let name = alias.map_or(function.clone(), |alias| self.fold(&alias.name));
+        if let Some(alias) = alias
+            && !self.is_clickhouse()
+            && super::records::is_record_function(&function)
+        {
+            let (bound, _) = self.within(before.concat(), |planner| {
+                planner.json_records(&function, &arguments, alias, is_numbered)
+            })?;
+            let entries = bound.entries(&Name::new("", &name));
+            return Ok(From::new(bound.plan, entries));
+        }
         let (bound, _) = self.within(before.concat(), |planner| {
             planner.table_function(&function.to_lowercase(), arguments, &name, is_numbered)
         })?;
@@ -494,7 +504,21 @@ impl<'a> Planner<'a> {
         let moment = version.map(|version| self.moment(version)).transpose()?;
         let table = self.catalog.table(&name, moment.flatten())?;
         let hidden = table.hidden;
-        Ok((self.scan(table), hidden, self.qualified(&name)))
+        let bound = self.scan(table);
+
+        // An earlier version may be older than the key.
+        let key = self.catalog.primary_key(&name);
+        if version.is_none() && !key.is_empty() && !self.is_clickhouse() {
+            let columns: Vec<_> = bound.columns.iter().map(|(_, var)| *var).collect();
+            if let Some(key) = key
+                .iter()
+                .map(|index| columns.get(*index).copied())
+                .collect()
+            {
+                self.primary_keys.push((key, columns));
+            }
+        }
+        Ok((bound, hidden, self.qualified(&name)))
     }
 
     pub(super) fn renamed(

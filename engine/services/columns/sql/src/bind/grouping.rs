@@ -18,6 +18,8 @@ pub(super) struct Grouping {
     pub keys: Vec<Expr>,
     /// The indexes of the keys in each grouping set.
     pub sets: Vec<Vec<usize>>,
+    /// The keys that are written as aliases of the select list, with their indexes.
+    aliases: Vec<(usize, String)>,
 }
 
 impl<'a> Planner<'a> {
@@ -36,6 +38,35 @@ impl<'a> Planner<'a> {
         let var = self.var("", Type::Int32, false);
         self.scope().grouping_calls.push((var, arguments));
         Ok(var.into())
+    }
+
+    /// Also groups by the `used` columns of each table whose primary key is in every grouping set. No group changes.
+    pub(super) fn add_dependent_keys(&mut self, grouping: &mut Grouping, used: &BTreeSet<Id>) {
+        for (key, columns) in &self.primary_keys {
+            let is_grouped = |grouping: &Grouping, var: &Var| {
+                let has_column = |set: &Vec<usize>| {
+                    set.iter()
+                        .any(|index| grouping.keys[*index].column() == Some(var.id))
+                };
+                grouping.sets.iter().all(has_column)
+            };
+            if !key.iter().all(|var| is_grouped(grouping, var)) {
+                continue;
+            }
+            for var in columns.iter().filter(|var| used.contains(&var.id)) {
+                if grouping.keys.iter().all(|key| key.column() != Some(var.id)) {
+                    // The table may be on the outer side of a join.
+                    let index = grouping.place(
+                        Var {
+                            nullable: true,
+                            ..*var
+                        }
+                        .into(),
+                    );
+                    grouping.sets.iter_mut().for_each(|set| set.push(index));
+                }
+            }
+        }
     }
 
     /// Returns the output column for a grouping key. A plain column keeps its id, so that subqueries can still
@@ -118,6 +149,7 @@ impl<'a> Planner<'a> {
         let mut grouping = Grouping {
             keys: Vec::new(),
             sets: vec![Vec::new()],
+            aliases: Vec::new(),
         };
         let (GroupByExpr::All(modifiers) | GroupByExpr::Expressions(_, modifiers)) = written;
         match written {
@@ -149,6 +181,18 @@ impl<'a> Planner<'a> {
             let index = grouping.place(key);
             grouping.sets.iter_mut().for_each(|set| set.push(index));
         }
+        // PostgreSQL would treat them as different keys.
+        let aliases = &grouping.aliases;
+        let has_twins = aliases.iter().any(|one| {
+            aliases
+                .iter()
+                .any(|other| one.0 == other.0 && one.1 != other.1)
+        });
+        if has_twins && grouping.sets.len() > 1 && !self.is_clickhouse() {
+            return Err(Error::unsupported(
+                "using two aliases of one expression in grouping sets",
+            ));
+        }
         match grouping.keys.iter().any(|key| key.uses(computed)) {
             true => invalid("aggregate and window functions are not allowed in GROUP BY"),
             false => Ok(grouping),
@@ -162,21 +206,26 @@ impl<'a> Planner<'a> {
         grouping: &mut Grouping,
     ) -> Result<Vec<Vec<usize>>> {
         let mut places = |keys: &'a [ast::Expr]| -> Result<Vec<usize>> {
-            let key = |key: &'a ast::Expr| match key {
-                // In `GROUP BY`, a table column takes precedence over an alias, except in ClickHouse.
-                ast::Expr::Identifier(name)
-                    if !self.is_clickhouse()
-                        && let name = self.fold(name)
-                        && !lookup(&self.scope().entries, None, &name).is_empty() =>
-                {
-                    self.expr(key)
-                }
-                _ => self.item_or_expr(key, items),
+            let mut key = |key: &'a ast::Expr| {
+                Ok(match key {
+                    // In `GROUP BY`, a table column takes precedence over an alias, except in ClickHouse.
+                    ast::Expr::Identifier(name)
+                        if !self.is_clickhouse()
+                            && let name = self.fold(name)
+                            && !lookup(&self.scope().entries, None, &name).is_empty() =>
+                    {
+                        grouping.place(self.expr(key)?)
+                    }
+                    _ => {
+                        let index = grouping.place(self.item_or_expr(key, items)?);
+                        if let ast::Expr::Identifier(alias) = key {
+                            grouping.aliases.push((index, self.fold(alias)));
+                        }
+                        index
+                    }
+                })
             };
-            keys.iter()
-                .map(key)
-                .map(|key| Ok(grouping.place(key?)))
-                .collect()
+            keys.iter().map(&mut key).collect()
         };
         match element {
             ast::Expr::Rollup(lists) => rollup(

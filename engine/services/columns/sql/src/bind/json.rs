@@ -70,7 +70,21 @@ impl Planner<'_> {
                 .collect::<Vec<_>>()
         });
         let fields = { fields }.find(|fields| !fields.is_empty());
-        fields.map(|fields| self.record(fields)).transpose()
+        let Some(fields) = fields else {
+            return Ok(None);
+        };
+        let row = self.record(fields)?;
+
+        // An outer join that finds no row makes the whole value null.
+        Ok(Some(
+            match self
+                .row_marker(&table)
+                .filter(|marker| marker.nullable && !self.is_clickhouse())
+            {
+                Some(marker) => row.only_if(marker.is_null().not()),
+                None => row,
+            },
+        ))
     }
 
     /// Converts an operand. A string literal is `jsonb`, and text in a column is parsed as `json`.

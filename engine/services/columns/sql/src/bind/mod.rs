@@ -14,7 +14,9 @@ mod grouping;
 mod json;
 mod numbers;
 mod operators;
+mod postgres;
 mod query;
+mod records;
 mod rules;
 mod scope;
 mod select;
@@ -62,6 +64,11 @@ pub trait Catalog {
     /// Returns the definition of a view, or `None` for any other name.
     fn view(&self, _name: &Name) -> Result<Option<View<'_>>> {
         Ok(None)
+    }
+
+    /// Returns the indexes of the columns of a table's primary key, or none if it has no enforced one.
+    fn primary_key(&self, _name: &Name) -> Vec<usize> {
+        Vec::new()
     }
 
     /// Returns the function with this lowercase name and number of arguments, if the catalogue provides one.
@@ -179,6 +186,8 @@ pub struct Planner<'a> {
     scopes: Vec<Scope<'a>>,
     /// The `WITH` queries in scope.
     named: Vec<with::Named<'a>>,
+    /// The primary key and all columns of each scanned table that has one.
+    primary_keys: Vec<(Vec<Var>, Vec<Var>)>,
     zone: SessionZone,
     parameters: Vec<Type>,
     /// The subtypes that were inferred for parameters, by index.
@@ -202,6 +211,7 @@ impl<'a> Planner<'a> {
             names: Vec::new(),
             scopes: Vec::new(),
             named: Vec::new(),
+            primary_keys: Vec::new(),
             zone: zone
                 .and_then(|name| SessionZone::parse(name).ok())
                 .unwrap_or_default(),

@@ -5,6 +5,7 @@ use crate::{
     Error, ErrorKind, Result, Subtype, Type, Value,
     eval::{Pattern, Syntax},
     expr::{Arithmetic, Comparison, Expr, Kind, Op},
+    input::interval,
     parse::{DISTINCT, NOT_DISTINCT},
     time::Interval,
 };
@@ -62,6 +63,19 @@ impl Planner<'_> {
             "^" => self.call("power", vec![left, right]),
             "&" => self.call("bitand", vec![left, right]),
             "|" => self.call("bitor", vec![left, right]),
+            "<<" | ">>" | "#" if !self.is_clickhouse() => self.bit_operator(symbol, left, right),
+            "||" if !self.is_clickhouse()
+                && [&left, &right].iter().any(|side| side.ty == Type::Bytes)
+                && [&left, &right]
+                    .iter()
+                    .all(|side| side.ty == Type::Bytes || is_open(side)) =>
+            {
+                Ok(planned(
+                    ":concatenation",
+                    Type::Bytes,
+                    self.unify(vec![left, right])?,
+                ))
+            }
             "||" => self.call(":concatenation", vec![left, right]),
             "<>" => self.compare(Comparison::NotEqual, left, right),
             "^@" => self.call("starts_with", vec![left, right]),
@@ -116,6 +130,12 @@ impl Planner<'_> {
     }
 
     pub(super) fn matches(&mut self, text: Expr, pattern: Expr, syntax: Syntax) -> Result<Expr> {
+        let syntax = if syntax == Syntax::Regex && !self.is_clickhouse() {
+            Syntax::Posix
+        } else {
+            syntax
+        };
+        let text = self.padded(text)?;
         let (text, pattern) = (
             self.coerce(text, Type::Text)?,
             self.coerce(pattern, Type::Text)?,
@@ -127,7 +147,7 @@ impl Planner<'_> {
                     vec![text],
                 ));
             }
-            (_, Syntax::Regex) => "regexp_like",
+            (_, Syntax::Regex | Syntax::Posix) => "regexp_like",
             (_, Syntax::Like(Some('\\'))) => ":like",
             (_, Syntax::LikeIgnoringCase(Some('\\'))) => ":ilike",
             _ if is_open(&pattern) => return Ok(Expr::null(Type::Bool)),
@@ -158,7 +178,9 @@ impl Planner<'_> {
             }
             (Type::Date, _, Some(text)) if text.parse::<i64>().is_ok() => Type::Int64,
             (Type::Date | Type::Time | Type::Timestamp | Type::TimestampTz, _, Some(text))
-                if other.read(text).is_err() && Interval::read(text).is_some() =>
+                if other.read(text).is_err()
+                    && (Interval::read(text).is_some()
+                        || !self.is_clickhouse() && interval::read(text, None).is_some()) =>
             {
                 Type::Interval
             }
@@ -184,7 +206,16 @@ impl Planner<'_> {
         let plain = |ty, left, right| Expr::call(Op::Arithmetic(op), ty, vec![left, right]);
         let is_moment = |ty: Type| ty == Date || ty.is_timestamp();
         Ok(match (left.ty, op, right.ty) {
-            (one, _, other) if one.is_number() && other.is_number() => numbers(op, left, right),
+            (one, _, other) if one.is_number() && other.is_number() => {
+                let is_unconstrained =
+                    op != Divide && [left.subtype, right.subtype].contains(&Subtype::Numeric);
+                match numbers(op, left, right) {
+                    result if is_unconstrained && !result.ty.is_float() => {
+                        result.refined(Subtype::Numeric)
+                    }
+                    result => result,
+                }
+            }
             (Date, Add | Subtract, days) if days.is_number() => {
                 plain(Date, left, self.coerce(right, Int64)?)
             }

@@ -71,8 +71,21 @@ impl<'a> Planner<'a> {
             .chain(windows.iter().map(|(var, _)| var.id))
             .chain(self.scope().grouping_calls.iter().map(|(var, _)| var.id))
             .collect();
-        let grouping = self.grouping(&select.group_by, &late.items, &computed)?;
+        let mut grouping = self.grouping(&select.group_by, &late.items, &computed)?;
         let mut sets = self.scope().sets.take().unwrap_or_default();
+        if !grouping.keys.is_empty() {
+            let mut used = BTreeSet::new();
+            late.exprs()
+                .chain(windows.iter_mut().flat_map(|(_, window)| window.exprs()))
+                .chain(sets.iter_mut().flat_map(|set| set.exprs()))
+                .for_each(|expr| expr.add_columns(&mut used));
+            used.extend(
+                subqueries
+                    .iter_mut()
+                    .flat_map(|subquery| subquery.plan.outer_columns()),
+            );
+            self.add_dependent_keys(&mut grouping, &used);
+        }
         let has_aggregates = !aggregates.is_empty() || !self.scope().grouping_calls.is_empty();
         if !grouping.keys.is_empty() || has_aggregates || !late.having.is_empty() {
             let is_in_key = |var: Var| grouping.keys.iter().any(|key| key.uses(&[var.id].into()));
@@ -171,7 +184,25 @@ impl<'a> Planner<'a> {
         plan = windows.into_iter().fold(plan, |plan, (var, window)| {
             Plan::Window(Box::new(plan), var, Box::new(window))
         });
-        plan = self.with_sets(plan.filter(std::mem::take(&mut late.qualify)), sets)?;
+        plan = plan.filter(std::mem::take(&mut late.qualify));
+
+        // After a sort, PostgreSQL expands sets last, unless a key needs them.
+        let mut keys = late
+            .order
+            .iter()
+            .map(|key| &key.expr)
+            .chain(&late.distinct_on);
+        let expands_last =
+            !sets.is_empty() && !late.order.is_empty() && !keys.any(|key| key.uses(&set_ids));
+        if expands_last && !late.distinct_on.is_empty() && !self.is_clickhouse() {
+            plan = self.first_of_each(
+                plan,
+                std::mem::take(&mut late.distinct_on),
+                late.order.clone(),
+                0..1,
+            );
+        }
+        plan = self.with_sets(plan, sets)?;
         self.ended(plan, late, select, ending)
     }
 

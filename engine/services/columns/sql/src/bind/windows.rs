@@ -9,6 +9,7 @@ use super::{
 use crate::{
     Error, ErrorKind, Result, Type,
     expr::{Arithmetic, Expr, Var},
+    parse::EXCLUSIONS,
     plan::{Edge, Window, WindowFunction},
 };
 use sqlparser::ast::{self, NamedWindowExpr, WindowFrameBound, WindowFrameUnits, WindowType};
@@ -54,6 +55,13 @@ impl<'a> Planner<'a> {
             .map_or(Ok(bare), |name| self.named_window(name))?;
         window.partition.extend(self.exprs(partition_by)?);
         for key in order_by {
+            if let Some((_, exclusion)) = EXCLUSIONS
+                .iter()
+                .find(|(words, _)| is_marker(&key.expr, words))
+            {
+                window.exclusion = Some(*exclusion);
+                continue;
+            }
             window.order.push(
                 self.expr(&key.expr)
                     .and_then(|expr| self.sort_key(expr, key))?,
@@ -65,7 +73,12 @@ impl<'a> Planner<'a> {
             end_bound,
         }) = window_frame
         {
-            refuse([(*units == WindowFrameUnits::Groups, "a GROUPS frame")])?;
+            if *units == WindowFrameUnits::Groups {
+                refuse([(self.is_clickhouse(), "a GROUPS frame")])?;
+                if window.order.is_empty() {
+                    return invalid("a GROUPS frame requires ORDER BY");
+                }
+            }
             let end = end_bound.as_ref().unwrap_or(&WindowFrameBound::CurrentRow);
             window.frame = [
                 self.edge(start_bound, *units, &mut window)?,
@@ -94,10 +107,13 @@ impl<'a> Planner<'a> {
             WindowFrameBound::Preceding(Some(distance)) => (distance, -1),
             WindowFrameBound::Following(Some(distance)) => (distance, 1),
         };
-        if units == WindowFrameUnits::Rows {
-            return Ok(Edge::Rows(
-                sign * self.count(Some(distance))?.unwrap_or(0) as i64,
-            ));
+        if units != WindowFrameUnits::Range {
+            let offset = sign * self.count(Some(distance))?.unwrap_or(0) as i64;
+            return Ok(if units == WindowFrameUnits::Rows {
+                Edge::Rows(offset)
+            } else {
+                Edge::Groups(offset)
+            });
         }
         let [key] = &mut window.order[..] else {
             return invalid("RANGE with an offset requires exactly one ORDER BY key");
@@ -143,6 +159,11 @@ impl<'a> Planner<'a> {
         let windows = self.scope().windows.take();
         let mut arguments = self.exprs(arguments_of(&function.args)?)?;
         self.scope().windows = windows;
+        let offset = arguments.get(usize::from(name != "ntile"));
+        let has_null_offset = !self.is_clickhouse()
+            && offset
+                .and_then(Expr::value)
+                .is_some_and(crate::Value::is_null);
         let mut number = |planner: &mut Self, at: usize| match (at < arguments.len())
             .then(|| arguments.remove(at))
         {
@@ -192,7 +213,12 @@ impl<'a> Planner<'a> {
         if ty.is_none() {
             var.subtype = arguments[0].subtype;
         }
-        self.add_window(var, window.with(function, arguments))
+        let result = self.add_window(var, window.with(function, arguments))?;
+        Ok(if has_null_offset {
+            result.only_if(Expr::literal(Type::Bool, false))
+        } else {
+            result
+        })
     }
 
     pub(super) fn add_window(&mut self, var: Var, window: Window) -> Result<Expr> {
@@ -203,6 +229,11 @@ impl<'a> Planner<'a> {
             .push((var, window));
         Ok(var.into())
     }
+}
+
+/// Returns whether a sort key stands for the clause with these words.
+fn is_marker(key: &ast::Expr, words: &str) -> bool {
+    matches!(key, ast::Expr::Value(value) if matches!(&value.value, ast::Value::Placeholder(text) if text == words))
 }
 
 fn positive(number: i64, function: &str) -> Result<i64> {

@@ -11,7 +11,7 @@ use crate::{
     Array, Batch, Field, Name, Result, SqlType, Type,
     command::{Action, Assignments, MergeAction, MergeClause, OnConflict, Write},
     expr::{Comparison, Expr, Op, Var},
-    parse::Strictness,
+    parse::{Strictness, UNCHANGED},
     plan::{JoinKind, Plan, Window},
     statement::Select,
 };
@@ -290,6 +290,9 @@ impl<'a> Planner<'a> {
                 .skip(values.len())
                 .map(|target| target.default.clone()),
         );
+        if matches!(&assignments[..], [(name, _)] if name == UNCHANGED) {
+            return Ok(values);
+        }
         let places = rules.places(assignments.iter().map(|(name, _)| name))?;
         for (at, (_, value)) in places.into_iter().zip(assignments) {
             values[at] = self.assigned(value, &targets[at])?;

@@ -3,6 +3,7 @@
 mod arithmetic;
 mod cast;
 mod pattern;
+mod posix;
 
 use crate::{
     Array, Batch, Bitmap, Builder, ErrorKind, ExternalFunction, Result, Type, Value, bits,
@@ -15,10 +16,11 @@ pub(crate) use cast::{can_cast, cast_value};
 pub(crate) use pattern::{Pattern, Syntax, regex};
 use polars_arrow::{array::PrimitiveArray, compute::utils::combine_validities_and};
 use polars_compute::comparisons::{TotalEqKernel, TotalOrdKernel};
+pub(crate) use posix::{Groups, Posix};
 use std::sync::atomic::Ordering;
 
 /// The maximum number of bytes of text that a function may return for one batch.
-const MAX_TEXT_BYTES: usize = 256 << 20;
+pub(crate) const MAX_TEXT_BYTES: usize = 256 << 20;
 /// The maximum length of an `IN` list that is searched linearly.
 const SHORT_LIST: usize = 6;
 

@@ -5,7 +5,7 @@ use memchr::memmem::Finder;
 use regex::bytes::{Regex, RegexBuilder};
 
 /// The maximum size of a compiled regular expression.
-const MAX_REGEX_BYTES: usize = 4 << 20;
+pub(super) const MAX_REGEX_BYTES: usize = 4 << 20;
 
 /// The syntax of a pattern.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,6 +15,8 @@ pub(crate) enum Syntax {
     LikeIgnoringCase(Option<char>),
     Similar(Option<char>),
     Regex,
+    /// A regular expression in the syntax of PostgreSQL.
+    Posix,
 }
 
 #[derive(Debug)]
@@ -87,7 +89,12 @@ fn similar(source: &str, escape: Option<char>) -> String {
 }
 
 pub(crate) fn regex(source: &str) -> Result<Regex> {
-    RegexBuilder::new(&translated(source))
+    compile(&translated(source), source)
+}
+
+/// Compiles an expression in the syntax of the `regex` crate. An error shows the `source` from which it was translated.
+pub(super) fn compile(expression: &str, source: &str) -> Result<Regex> {
+    RegexBuilder::new(expression)
         .dot_matches_new_line(true)
         .size_limit(MAX_REGEX_BYTES)
         .build()
@@ -108,6 +115,7 @@ impl Pattern {
     pub fn new(source: &str, syntax: Syntax) -> Result<Pattern> {
         let matcher = match syntax {
             Syntax::Regex => Matcher::Regex(regex(source)?),
+            Syntax::Posix => Matcher::Regex(super::Posix::new(source, "")?.into_regex()),
             Syntax::Similar(escape) => Matcher::Regex(regex(&similar(source, escape))?),
             Syntax::Like(escape) => like(source, escape, "")?,
             Syntax::LikeIgnoringCase(escape) => like(source, escape, "(?i)")?,

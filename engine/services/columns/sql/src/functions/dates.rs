@@ -5,19 +5,10 @@ use crate::{
     Error, Result, Subtype,
     Type::{self, Date, Int64, Text, Timestamp, TimestampTz},
     Value, excerpt,
-    time::{self, DAY, HOUR, Interval, MINUTE, MONTHS, SECOND, civil, first_of},
+    time::{self, DAY, HOUR, Interval, MINUTE, MONTHS, SECOND, WEEKDAYS, civil, first_of},
 };
 
 const MOMENT: Takes = Takes::Moment;
-const WEEKDAYS: [&str; 7] = [
-    "Monday",
-    "Tuesday",
-    "Wednesday",
-    "Thursday",
-    "Friday",
-    "Saturday",
-    "Sunday",
-];
 
 pub(super) const ALL: &[Function] = &[
     function(":extract", &[TEXT, Takes::Any], Int64, |c| {
@@ -148,12 +139,12 @@ fn no_unit<T>(unit: &str, ty: Type) -> Result<T> {
 }
 
 /// Returns the day of the week, with Monday as 0.
-fn weekday(date: i64) -> i64 {
+pub(super) fn weekday(date: i64) -> i64 {
     (date + 3).rem_euclid(7)
 }
 
 /// Returns the ISO 8601 year and week number, which are those of the week's Thursday.
-fn iso_week(date: i64) -> (i64, i64) {
+pub(super) fn iso_week(date: i64) -> (i64, i64) {
     let thursday = date - weekday(date) + 3;
     let year = civil(thursday).0;
     (year, (thursday - first_of(year, 1)) / 7 + 1)
@@ -168,7 +159,7 @@ fn micros(call: &Call) -> i64 {
     }
 }
 
-fn whole_part(call: &Call) -> Result<i64> {
+pub(super) fn whole_part(call: &Call) -> Result<i64> {
     let (unit, ty, micros) = (call.text(0), call.types[1], micros(call));
     let (date, time) = match ty {
         Type::Interval if call.subtypes[1] == Subtype::Hours => (0, micros),

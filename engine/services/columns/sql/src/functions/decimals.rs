@@ -1,17 +1,76 @@
 //! Decimal quotients and products that need rounding. They are computed in 256 bits.
 
 use super::{Call, Function, Takes, function};
-use crate::{Result, Type, Value, eval::division_by_zero, types::power};
+use crate::{Result, Type, Value, eval::division_by_zero, numeric::places, types::power};
 use ethnum::I256;
 
 const SIGNIFICANT_DIGITS: i32 = 16;
 const OPERANDS: &[Takes] = &[Takes::Number, Takes::Number];
 
 // The planner chooses the precision and scale of the results.
-pub(super) const ALL: &[Function] = &[
-    function(":quotient", OPERANDS, Type::NUMERIC, quotient),
-    function(":product", OPERANDS, Type::NUMERIC, product),
-];
+pub(super) const ALL: &[Function] =
+    &[
+        function(":quotient", OPERANDS, Type::NUMERIC, quotient),
+        function(":product", OPERANDS, Type::NUMERIC, product),
+        function(":numeric", &[Takes::Any], Type::NUMERIC, |c| {
+            c.result.read_exactly(&digits(c))
+        }),
+        function(":float_numeric", &[Takes::Any], Type::NUMERIC, |c| match c
+            .result
+            .read(&digits(c))?
+        {
+            Value::Int(0) => c.result.read_exactly(&digits(c)),
+            rounded => Ok(rounded),
+        }),
+        // Returns an array unchanged, unless `numeric[]` would round an element.
+        function(":numeric_elements", &[Takes::Any], Type::Text, |c| {
+            for element in crate::list::split(&c.text(0))?.into_iter().flatten() {
+                Type::NUMERIC.read_exactly(&element)?;
+            }
+            Ok(c.values[0].clone())
+        })
+        .typed_as(0),
+        function(
+            ":truncated_numeric",
+            &[Takes::Any],
+            Type::NUMERIC,
+            truncated,
+        ),
+        function(":numeric_text", &[Takes::Number], Type::Text, |c| {
+            Ok(c.sql_type(0).show(&c.values[0]).into())
+        }),
+        function("pg:scale", &[Takes::Number], Type::Int32, |c| {
+            Ok(places(&digits(c)).0.into())
+        }),
+        function("pg:min_scale", &[Takes::Number], Type::Int32, |c| {
+            Ok(places(&digits(c)).1.into())
+        }),
+    ];
+
+/// Returns the digits of the argument. As in PostgreSQL, a float has only those that its type guarantees.
+fn digits(call: &Call) -> String {
+    let precision = match call.types[0] {
+        Type::Float32 => f32::DIGITS,
+        Type::Float64 => f64::DIGITS,
+        _ => return call.sql_type(0).show(&call.values[0]),
+    };
+    format!("{:.*e}", precision as usize - 1, call.float(0))
+}
+
+/// Converts the argument to a decimal, and drops the places that do not fit.
+fn truncated(call: &mut Call) -> Result<Value> {
+    let text = digits(call);
+    let rounded = call.result.read(&text)?.int();
+
+    // The first digit that does not fit shows whether it has been rounded away from zero.
+    let mantissa = text.split(['e', 'E']).next().unwrap_or_default();
+    let excess = places(&text).0 - i64::from(call.result.scale());
+    let mut digits = mantissa.bytes().rev().filter(u8::is_ascii_digit);
+    let is_rounded_up = excess > 0 && digits.nth(excess as usize - 1) >= Some(b'5');
+    Ok(Value::Int(
+        rounded - rounded.signum() * i128::from(is_rounded_up),
+    ))
+}
 
 /// Returns the unscaled value and the scale of an argument.
 fn operand(call: &Call, at: usize) -> (i128, i32) {

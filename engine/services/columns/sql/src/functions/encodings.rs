@@ -26,6 +26,9 @@ pub(super) const ALL: &[Function] = &[
         Ok(Value::Text(Sha256::digest(c.values[0].bytes()).to_vec()))
     }),
     function("encode", &[BYTES, TEXT], Text, |c| {
+        if c.text(1).eq_ignore_ascii_case("escape") {
+            return escape(c.values[0].bytes());
+        }
         bounded(2 * c.values[0].bytes().len())?;
         let encoding = encoding(c)?;
         let text = encoding.encode(c.values[0].bytes());
@@ -38,6 +41,12 @@ pub(super) const ALL: &[Function] = &[
         Ok(Value::Text(lines.join(&b'\n')))
     }),
     function("decode", &[TEXT, TEXT], Bytes, |c| {
+        if c.text(1).eq_ignore_ascii_case("escape") {
+            return crate::input::unescape_bytes(&c.text(0)).map_or_else(
+                || invalid("invalid escape data"),
+                |bytes| Ok(Value::Text(bytes)),
+            );
+        }
         let text: String = c.text(0).split_ascii_whitespace().collect();
         match encoding(c)?.decode(text.as_bytes()) {
             Ok(bytes) => Ok(Value::Text(bytes)),
@@ -64,4 +73,17 @@ fn encoding(call: &Call) -> Result<Encoding> {
         "base64" => Ok(BASE64),
         other => Err(Error::unsupported(format!("encoding \"{other}\""))),
     }
+}
+
+fn escape(bytes: &[u8]) -> Result<Value> {
+    bounded(4 * bytes.len())?;
+    let mut text = Vec::with_capacity(bytes.len());
+    for byte in bytes {
+        match byte {
+            b'\\' => text.extend(br"\\"),
+            0 | 0x80.. => text.extend(format!("\\{byte:03o}").bytes()),
+            _ => text.push(*byte),
+        }
+    }
+    Ok(Value::Text(text))
 }

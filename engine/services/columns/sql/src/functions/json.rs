@@ -18,6 +18,9 @@ pub(super) const ALL: &[Function] = &[
     function(":canonical_json", &[JSON], Text, |c| {
         comparable(c, 0).map(Value::from)
     }),
+    function(":jsonb_key", &[JSON], Type::Bytes, |c| {
+        json::sort_key(&c.values[0])
+    }),
     function(":to_json", &[ANY], Type::Json, |c| {
         json::of_value(c.sql_type(0), &c.values[0]).map(Value::from)
     })
@@ -39,6 +42,28 @@ pub(super) const ALL: &[Function] = &[
         Ok(c.list(1)?.iter().try_fold(&*text, step).into())
     })
     .making_nulls(),
+    function(":json_field", &[JSON, TEXT], Type::Json, |c| {
+        let text = c.text(0);
+        let found = members(&text)?
+            .into_iter()
+            .rfind(|(name, _)| *name == c.text(1));
+        Ok(found
+            .map(|(_, value)| value)
+            .filter(|value| *value != "null")
+            .into())
+    })
+    .making_nulls(),
+    function(
+        "pg:jsonb_insert",
+        &[JSON, TEXTS, JSON, Takes::Type(Bool)],
+        Type::Json,
+        |c| {
+            let offset = usize::from(c.values.get(3) == Some(&true.into()));
+            edit(c, Edit::Insert(parsed(c, 2)?, offset))
+        },
+    )
+    .optional(1)
+    .refined(crate::Subtype::Jsonb),
     function(":json_text", &[JSON], Text, |c| {
         Ok(json::unquoted(&c.text(0)))
     })
@@ -273,6 +298,8 @@ enum Edit {
     Replace(Json),
     /// Replaces the value, or adds it if it is missing.
     Put(Json),
+    /// Adds a member, or an element at this offset from the one in the path.
+    Insert(Json, usize),
 }
 
 fn edit(call: &Call, change: Edit) -> Result<Value> {
@@ -297,8 +324,11 @@ fn edit_at(json: &mut Json, path: &[Value], change: Edit) -> Result<()> {
         ) {
             (Some(at), [], Edit::Remove) => drop(members.remove(at)),
             (Some(at), [], Edit::Replace(value) | Edit::Put(value)) => members[at].1 = value,
+            (Some(_), [], Edit::Insert(..)) => {
+                return invalid("cannot replace an existing key; use jsonb_set");
+            }
             (Some(at), _, change) => edit_at(&mut members[at].1, rest, change)?,
-            (None, [], Edit::Put(value)) => {
+            (None, [], Edit::Put(value) | Edit::Insert(value, _)) => {
                 members.push((key.text().into_owned(), value));
                 *json = Json::object(std::mem::take(members));
             }
@@ -309,8 +339,9 @@ fn edit_at(json: &mut Json, path: &[Value], change: Edit) -> Result<()> {
             match (index(place, elements.len()), rest, change) {
                 (Some(at), [], Edit::Remove) => drop(elements.remove(at)),
                 (Some(at), [], Edit::Replace(value) | Edit::Put(value)) => elements[at] = value,
+                (Some(at), [], Edit::Insert(value, offset)) => elements.insert(at + offset, value),
                 (Some(at), _, change) => edit_at(&mut elements[at], rest, change)?,
-                (None, [], Edit::Put(value)) => {
+                (None, [], Edit::Put(value) | Edit::Insert(value, _)) => {
                     elements.insert(if place < 0 { 0 } else { elements.len() }, value)
                 }
                 _ => {}

@@ -6,17 +6,23 @@ mod dates;
 mod decimals;
 mod encodings;
 mod external;
+mod formats;
 mod json;
 mod numbers;
+mod postgres;
+mod regexps;
 mod templates;
 mod texts;
 mod zones;
 
-use crate::{ErrorKind, Result, SessionZone, SqlType, Subtype, Type, Value, eval::regex};
+use crate::{
+    ErrorKind, Result, SessionZone, SqlType, Subtype, Type, Value,
+    eval::{Posix, regex},
+};
 pub use external::ExternalFunction;
 use jiff::tz::TimeZone;
 use regex::bytes::Regex;
-use std::{borrow::Cow, cell::OnceCell};
+use std::{borrow::Cow, cell::OnceCell, rc::Rc};
 pub(crate) use texts::bounded;
 
 /// The type that a function accepts for one parameter.
@@ -49,6 +55,7 @@ const INTERVAL: Takes = Takes::Type(Type::Interval);
 #[derive(Debug)]
 pub(crate) struct Function {
     /// The name and its aliases, separated by spaces. Names that start with a colon are internal to the planner.
+    /// With the prefix `pg:`, it exists only in PostgreSQL's dialect, where it replaces a function of the same name.
     names: &'static str,
     pub takes: &'static [Takes],
     /// The number of optional trailing arguments.
@@ -110,6 +117,9 @@ impl Function {
             encodings::ALL,
             templates::ALL,
             zones::ALL,
+            regexps::ALL,
+            postgres::ALL,
+            formats::ALL,
         ]
         .into_iter()
         .flatten()
@@ -120,7 +130,13 @@ impl Function {
             .split(' ')
             .next()
             .unwrap_or_default()
+            .trim_start_matches("pg:")
             .trim_start_matches(':')
+    }
+
+    /// Returns whether only the planner calls it.
+    pub fn is_internal(&self) -> bool {
+        self.names.trim_start_matches("pg:").starts_with(':')
     }
 
     const fn optional(self, optional: usize) -> Function {
@@ -167,8 +183,11 @@ pub(crate) struct Call {
     subtypes: Vec<Subtype>,
     result: Type,
     regex: Option<(String, Regex)>,
+    /// The last POSIX pattern, with its flags.
+    posix: Option<(Value, String, Rc<Posix>)>,
     session_zone: OnceCell<Result<SessionZone>>,
     zone: Option<(Value, TimeZone)>,
+    named_zone: Option<(Value, crate::input::Zone)>,
 }
 
 impl Call {
@@ -179,8 +198,10 @@ impl Call {
             subtypes: types.iter().map(|ty| ty.subtype).collect(),
             result,
             regex: None,
+            posix: None,
             session_zone: OnceCell::new(),
             zone: None,
+            named_zone: None,
         }
     }
 

@@ -152,7 +152,7 @@ pub(super) const ALL: &[Function] = &[
 ];
 
 /// Rejects a non-finite result if all arguments are finite.
-fn defined(call: &Call, name: &str, result: f64) -> Result<Value> {
+pub(super) fn defined(call: &Call, name: &str, result: f64) -> Result<Value> {
     if result.is_finite() || call.values.iter().any(|value| !value.float().is_finite()) {
         return Ok(result.into());
     }

@@ -1,9 +1,6 @@
 //! Formats numbers, and parses dates, according to a template.
 
-use super::{
-    Call, Function, INT, TEXT, Takes, function, invalid,
-    texts::{bounded, quote_ident, quote_literal},
-};
+use super::{Call, Function, INT, TEXT, Takes, function, invalid};
 use crate::{
     Error, Result,
     Type::{self, Text, Timestamp},
@@ -27,10 +24,6 @@ pub(super) const ALL: &[Function] = &[
         }
     }),
     function("to_number", &[TEXT, TEXT], Type::NUMERIC, to_number),
-    function("format", &[TEXT, Takes::Shown], Text, format)
-        .optional(1)
-        .repeating()
-        .taking_nulls(),
     function("pg_size_pretty", &[INT], Text, |c| {
         let bytes = i128::from(c.int(0));
         if bytes.abs() < 10 << 10 {
@@ -43,33 +36,6 @@ pub(super) const ALL: &[Function] = &[
         Ok(format!("{} {}B", in_units(power), &" kMGTP"[power..=power]).into())
     }),
 ];
-
-fn format(call: &mut Call) -> Result<Value> {
-    if call.values[0].is_null() {
-        return Ok(Value::Null);
-    }
-    let (template, mut result) = (call.text(0), String::new());
-    let (mut letters, mut arguments) = (template.chars(), call.values[1..].iter());
-    while let Some(letter) = letters.next() {
-        if letter != '%' {
-            result.push(letter);
-            continue;
-        }
-        let kind = letters.next().unwrap_or(' ');
-        result += &match (kind, (kind != '%').then(|| arguments.next())) {
-            (_, None) => "%".into(),
-            ('s' | 'I' | 'L', Some(None)) => return invalid("too few arguments for format"),
-            ('s', Some(Some(value))) => value.text().into_owned(),
-            ('I', Some(Some(Value::Null))) => return invalid("an identifier must not be null"),
-            ('I', Some(Some(value))) => quote_ident(&value.text()),
-            ('L', Some(Some(Value::Null))) => "NULL".into(),
-            ('L', Some(Some(value))) => quote_literal(&value.text()),
-            _ => return Err(Error::unsupported(format!("format specifier %{kind}"))),
-        };
-        bounded(result.len())?;
-    }
-    Ok(result.into())
-}
 
 /// Supports `FM`, `9`, `0`, separators and a trailing `%`.
 fn number_to_char(call: &mut Call) -> Result<Value> {

@@ -6,6 +6,8 @@ mod clickhouse;
 mod connection;
 mod definition;
 mod dialect;
+mod locks;
+mod postgres;
 mod precedence;
 mod session;
 mod tokens;
@@ -15,11 +17,13 @@ mod writes;
 
 use crate::{
     Command, Error, ErrorKind, Name, Result, SqlType, Statement, Type,
-    statement::{Assignment, Change, CopyOptions, Parsed, Select, Target},
+    statement::{Assignment, Change, CopyOptions, ForcedNulls, Parsed, Select, Target},
 };
 pub(crate) use clickhouse::{SCALAR_QUOTE, Strictness};
 pub(crate) use definition::zero;
 pub use dialect::Dialect;
+pub(crate) use locks::UNCHANGED;
+pub(crate) use postgres::{EXCLUSIONS, VARIADIC};
 pub(crate) use precedence::{DISTINCT, NOT_DISTINCT};
 use sqlparser::{
     ast::{self, Ident},
@@ -104,6 +108,7 @@ pub fn parse_in(text: &str, dialect: Dialect, database: Option<&str>) -> Result<
             format,
             settings: std::mem::take(&mut reader.settings),
             assignments: std::mem::take(&mut reader.assignments),
+            forced_nulls: std::mem::take(&mut reader.forced_nulls),
         });
     }
 }
@@ -271,6 +276,7 @@ struct Reader<'a> {
     /// The settings and assignments of the current statement. See [`Parsed`].
     settings: Vec<(String, String)>,
     assignments: Vec<Assignment>,
+    forced_nulls: ForcedNulls,
 }
 
 impl<'a> Reader<'a> {
@@ -292,6 +298,7 @@ impl<'a> Reader<'a> {
             dialect: *dialect,
             database: None,
             settings: Vec::new(),
+            forced_nulls: ForcedNulls::default(),
             assignments: Vec::new(),
         })
     }
@@ -453,6 +460,7 @@ impl<'a> Reader<'a> {
         };
         Ok(Select {
             query,
+            claim: None,
             has_select: has_word("SELECT"),
             uses_sequences: has_word("nextval") || has_word("setval"),
         })
@@ -467,7 +475,8 @@ impl<'a> Reader<'a> {
             .any(|word| self.sees(word))
             || self.sees_parenthesis()
         {
-            return self.select().map(Reader::query_command)?;
+            let select = self.select()?;
+            return Reader::query_command(self.with_claim(select)?);
         }
         let Token::Word(first) = self.parser.peek_token().token else {
             return Err(self.unexpected("a statement, such as SELECT"));
@@ -537,7 +546,13 @@ impl<'a> Reader<'a> {
             },
         };
         match self.takes("TO STDOUT") {
-            true => Ok(Statement::CopyOut(query, self.copy_options()?)),
+            true => {
+    let options = self.copy_options()?;
+    if !self.forced_nulls.null.is_empty() || !self.forced_nulls.not_null.is_empty() {
+        return Err(ErrorKind::Invalid.because("FORCE_NULL and FORCE_NOT_NULL apply only to COPY FROM"));
+    }
+    Ok(Statement::CopyOut(query, options))
+}
             false => Err(ErrorKind::Unsupported.because("COPY supports only FROM STDIN and TO STDOUT; use \\copy in psql, or engine columns import")),
         }
     }
@@ -562,6 +577,19 @@ impl<'a> Reader<'a> {
             }
             given.push(option.clone());
 
+            if is_enclosed
+                && self.dialect == Dialect::Postgres
+                && matches!(&*option, "force_null" | "force_not_null")
+            {
+                let columns = self.enclosed(|reader| reader.list(Reader::word))?;
+                if option == "force_null" {
+                    self.forced_nulls.null = columns;
+                } else {
+                    self.forced_nulls.not_null = columns;
+                }
+                let _ = self.parser.consume_token(&Token::Comma);
+                continue;
+            }
             self.takes("AS");
             let is_bare = matches!(
                 self.parser.peek_token_ref().token,
@@ -611,6 +639,7 @@ fn check_copy_options(options: &CopyOptions, given: &[String]) -> Result<()> {
         .any(|known| format.starts_with(known));
     let misplaced = given.iter().find(|option| match option.as_str() {
         "quote" | "escape" => !format.starts_with("csv"),
+        "force_null" | "force_not_null" => format != "csv",
         "delimiter" | "null" => !is_text,
         "header" => options.header && !is_text,
         _ => false,

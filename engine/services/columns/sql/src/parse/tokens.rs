@@ -39,7 +39,9 @@ pub(super) fn tokenize(text: &str, dialect: Dialect) -> Result<Vec<TokenWithSpan
         ))));
     }
     let tokens = match dialect {
-        Dialect::Postgres => with_plain_operators(with_key_operators(tokens)),
+        Dialect::Postgres => {
+            super::postgres::rewrite(with_plain_operators(with_key_operators(tokens)))
+        }
         Dialect::ClickHouse => super::clickhouse::rewrite(tokens),
     };
     Ok(precedence::rewrite(

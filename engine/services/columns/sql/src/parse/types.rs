@@ -71,7 +71,9 @@ pub(crate) fn type_of(written: &DataType) -> Result<(SqlType, bool)> {
         "int" | "integer" | "int4" | "int32" | "uint16" | "usmallint" | "mediumint" => Type::Int32,
         "bigint" | "int8" | "int64" | "uint32" | "uinteger" | "ubigint" | "xid" => Type::Int64,
         "hugeint" | "int128" => Type::Decimal(38, 0),
-        "numeric" | "decimal" | "dec" if arguments.is_empty() => Type::NUMERIC,
+        "numeric" | "decimal" | "dec" if arguments.is_empty() => {
+            return Ok((SqlType::NUMERIC, false));
+        }
         "numeric" | "decimal" | "dec" => {
             decimal(arguments.split(',').next(), arguments.split(',').nth(1))?
         }

@@ -11,6 +11,7 @@ use crate::{
     Array, Batch, Builder, Result, Subtype, Type, Value,
     expr::Var,
     plan::{Aggregate, Fold},
+    time::Interval,
 };
 use std::{cmp::Ordering, ops::Range};
 
@@ -58,7 +59,7 @@ impl Precise {
         )
     }
 
-    fn times(self, other: Precise) -> Precise {
+    pub fn times(self, other: Precise) -> Precise {
         let product = self.0 * other.0;
         Precise(
             product,
@@ -398,23 +399,31 @@ impl Folder {
                 (State::Sum(sums), _) if self.ty.holds(sums[group]) => Value::Int(sums[group]),
                 (State::Sum(_), _) => return Err(self.ty.out_of_range("a sum")),
                 (State::FloatSum(sums), _) => sums[group].value().into(),
-                (State::Moments(sums), Fold::Variance(fewer)) if count > u64::from(*fewer) => {
-                    let ([sum, squares], count) = (sums[group], count as f64);
-                    let spread = squares
-                        .times(Precise::of(count))
-                        .plus(sum.times(sum).times(Precise::of(-1.0)))
-                        .value();
-                    Value::Float(if spread < 0.0 {
-                        0.0
-                    } else {
-                        spread / (count * (count - f64::from(*fewer)))
-                    })
+                (State::Moments(sums), Fold::Variance(fewer)) => {
+                    variance(sums[group], count, *fewer)
                 }
                 _ => Value::Null,
             });
         }
         Ok(results.finish())
     }
+}
+
+/// Computes a variance from the sums of the values and of their squares. The divisor is `count - fewer`.
+pub(super) fn variance([sum, squares]: [Precise; 2], count: u64, fewer: u8) -> Value {
+    if count <= u64::from(fewer) {
+        return Value::Null;
+    }
+    let count = count as f64;
+    let spread = squares
+        .times(Precise::of(count))
+        .plus(sum.times(sum).times(Precise::of(-1.0)))
+        .value();
+    Value::Float(if spread < 0.0 {
+        0.0
+    } else {
+        spread / (count * (count - f64::from(fewer)))
+    })
 }
 
 /// Folds the sorted rows of one group.
@@ -441,6 +450,12 @@ fn ordered(fold: &Fold, all: &Batch, rows: &[u32]) -> Value {
         }
         Fold::Percentile(share) => {
             let place = share * (rows.len() - 1) as f64;
+            if let (Value::Int(below), Value::Int(above)) =
+                (value(place as usize), value(place.ceil() as usize))
+            {
+                let part = Interval::unpack(above - below).times(place.fract());
+                return part.map(|part| Value::Int(below + part.pack())).into();
+            }
             let (below, above) = (
                 value(place as usize).float(),
                 value(place.ceil() as usize).float(),

@@ -7,7 +7,7 @@ use super::{
     spill::{Run, SpillFile},
 };
 use crate::{
-    Array, Batch, Result,
+    Array, Batch, Result, Subtype,
     expr::{Comparison, Expr, Op},
     plan::SortKey,
 };
@@ -34,6 +34,10 @@ impl Order {
             let keys = array
                 .values()
                 .map(|value| crate::list::sort_key(element.ty, &value));
+            array = Array::of(crate::Type::Bytes, &keys.collect::<Result<Vec<_>>>()?);
+        }
+        if key.expr.subtype == Subtype::Jsonb {
+            let keys = array.values().map(|value| crate::json::sort_key(&value));
             array = Array::of(crate::Type::Bytes, &keys.collect::<Result<Vec<_>>>()?);
         }
         Ok(Key {
@@ -179,7 +183,7 @@ impl Sort {
         let SortKey {
             expr, descending, ..
         } = &self.keys[0];
-        if kept.rows == 0 || expr.subtype.is_composite() {
+        if kept.rows == 0 || expr.subtype.is_composite() || expr.subtype == Subtype::Jsonb {
             return Ok(None);
         }
         let last = expr.eval(&kept.slice(kept.rows - 1, 1))?.get(0);

@@ -2,15 +2,16 @@
 
 use super::{
     Context, Input, Reservation, Slices, Step,
-    fold::Precise,
+    fold::{Precise, variance},
     placed,
     sort::Order,
     spill::{MAX_LEVELS, Partitions},
 };
 use crate::{
-    Array, Batch, Result, Type, Value,
+    Array, Batch, ErrorKind, Result, Type, Value,
+    eval::MAX_TEXT_BYTES,
     expr::{Expr, Var},
-    plan::{Edge, Fold, SortKey, Window, WindowFunction},
+    plan::{Edge, Exclusion, Fold, SortKey, Window, WindowFunction},
 };
 use std::ops::Range;
 
@@ -99,24 +100,45 @@ fn compute(window: &Window, ty: Type, all: &Batch, context: &Context<'_>) -> Res
         .map(|key| key.expr.eval(all))
         .transpose()?;
     let mut results = vec![Value::Null; all.rows];
+    let mut joined_bytes = 0;
     for rows in sorted.chunk_by(|one, other| partition.compare(*one, *other).is_eq()) {
         context.check()?;
+        let groups = || rows.chunk_by(|one, other| order.compare(*one, *other).is_eq());
+        let mut group_starts = Vec::new();
+        if window
+            .frame
+            .iter()
+            .any(|edge| matches!(edge, Edge::Groups(_)))
+        {
+            group_starts.push(0);
+            groups().for_each(|peers| {
+                group_starts.push(group_starts[group_starts.len() - 1] + peers.len())
+            });
+        }
         let mut walk = Walk {
+            group_starts,
             window,
             rows,
             arguments: &arguments,
             key: key.as_ref(),
             peers: 0..0,
             rank: 0,
-            sliding: Sliding::default(),
+            sliding: Default::default(),
         };
-        for peers in rows.chunk_by(|one, other| order.compare(*one, *other).is_eq()) {
+        for peers in groups() {
             (walk.peers, walk.rank) = (walk.peers.end..walk.peers.end + peers.len(), walk.rank + 1);
             for (at, row) in walk.peers.clone().zip(peers) {
                 results[*row as usize] = match walk.result(at) {
                     Value::Int(number) if !ty.holds(number) => return Err(ty.out_of_range("a sum")),
                     result => result,
                 };
+                if let WindowFunction::Fold(Fold::Joined(_)) = window.function {
+                    context.check()?;
+                    joined_bytes += results[*row as usize].bytes().len();
+                    if joined_bytes > MAX_TEXT_BYTES {
+                        return Err(ErrorKind::Memory.because(format!("a window function returns more than {MAX_TEXT_BYTES} bytes; use a smaller frame")));
+                    }
+                }
             }
         }
     }
@@ -134,7 +156,10 @@ struct Walk<'a> {
     peers: Range<usize>,
     /// The number of distinct sort keys so far.
     rank: i64,
-    sliding: Sliding,
+    /// For a `GROUPS` frame: the first row of each group of peers, and the end of the last.
+    group_starts: Vec<usize>,
+    /// The folds of the rows before and after those that are excluded.
+    sliding: [Sliding; 2],
 }
 
 impl Walk<'_> {
@@ -149,6 +174,10 @@ impl Walk<'_> {
             (Edge::Rows(distance), _) => (at as i64 + side as i64)
                 .saturating_add(distance)
                 .clamp(0, self.rows.len() as i64) as usize,
+            (Edge::Groups(offset), _) => {
+                let group = (self.rank - 1 + side as i64).saturating_add(offset);
+                self.group_starts[group.clamp(0, self.group_starts.len() as i64 - 1) as usize]
+            }
             (Edge::Reach(argument), Some(key)) if !key.is_null(self.rows[at] as usize) => {
                 let (reach, order) = (self.argument(argument, at), &self.window.order[0]);
                 self.rows
@@ -169,9 +198,27 @@ impl Walk<'_> {
         }
     }
 
+    /// Returns the rows of the frame: those before the excluded ones, the current row among these, and those after them.
+    fn frame(&self, at: usize) -> [Range<usize>; 3] {
+        let start = self.edge(0, at);
+        let end = self.edge(1, at).max(start);
+        let excluded = match self.window.exclusion {
+            None => return [start..end, 0..0, 0..0],
+            Some(Exclusion::CurrentRow) => at..at + 1,
+            Some(Exclusion::Group | Exclusion::Ties) => self.peers.clone(),
+        };
+        let keeps_current =
+            self.window.exclusion == Some(Exclusion::Ties) && (start..end).contains(&at);
+        [
+            start..excluded.start.clamp(start, end),
+            at..at + usize::from(keeps_current),
+            excluded.end.clamp(start, end)..end,
+        ]
+    }
+
     fn result(&mut self, at: usize) -> Value {
-        let (count, first) = (self.rows.len(), self.edge(0, at));
-        let frame = first..self.edge(1, at).max(first);
+        let count = self.rows.len();
+        let frame = self.frame(at);
         let within = |place: i64, range: Range<usize>| {
             usize::try_from(place)
                 .ok()
@@ -198,16 +245,35 @@ impl Walk<'_> {
                 within(distance.saturating_add(at as i64), 0..count)
                     .map_or_else(|| self.argument(1, at), |other| self.argument(0, other))
             }
-            WindowFunction::Nth(place) => within(
-                place.saturating_add(if *place < 0 { frame.end } else { frame.start } as i64),
-                frame,
-            )
-            .map(|other| self.argument(0, other))
-            .into(),
+            WindowFunction::Nth(index) => {
+                let mut rows = frame.into_iter().flatten();
+                let row = if *index < 0 {
+                    rows.nth_back(!*index as usize)
+                } else {
+                    rows.nth(*index as usize)
+                };
+                row.map(|row| self.argument(0, row)).into()
+            }
+            WindowFunction::Fold(Fold::Joined(separator)) => {
+                let values = frame.into_iter().flatten().map(|row| self.argument(0, row));
+                let parts: Vec<Vec<u8>> = values
+                    .filter(|value| !value.is_null())
+                    .map(|value| value.bytes().to_vec())
+                    .collect();
+                (!parts.is_empty())
+                    .then(|| Value::Text(parts.join(&separator[..])))
+                    .into()
+            }
             WindowFunction::Fold(fold) => {
                 let (values, rows) = (&self.arguments[0], self.rows);
-                self.sliding
-                    .over(frame, fold, &|at| values.get(rows[at] as usize))
+                let value = |at: usize| values.get(rows[at] as usize);
+                let [before, current, after] = frame;
+                let mut all = self.sliding[0].over(before, fold, &value);
+                if self.window.exclusion.is_some() {
+                    all = current.fold(all, |all, at| all.with(&Partial::of(value(at)), fold));
+                    all = all.with(&self.sliding[1].over(after, fold, &value), fold);
+                }
+                all.finish(fold)
             }
         }
     }
@@ -218,13 +284,16 @@ impl Walk<'_> {
 struct Partial {
     value: Value,
     sum: Precise,
+    squares: Precise,
     count: i64,
 }
 
 impl Partial {
     fn of(value: Value) -> Partial {
+        let sum = Precise::of(value.float());
         Partial {
-            sum: Precise::of(value.float()),
+            sum,
+            squares: sum.times(sum),
             count: (!value.is_null()).into(),
             value,
         }
@@ -242,7 +311,19 @@ impl Partial {
         Partial {
             value,
             sum: self.sum.plus(other.sum),
+            squares: self.squares.plus(other.squares),
             count: self.count + other.count,
+        }
+    }
+
+    fn finish(self, fold: &Fold) -> Value {
+        match (fold, self.value) {
+            (Fold::Count, _) => self.count.into(),
+            (Fold::Variance(fewer), _) => {
+                variance([self.sum, self.squares], self.count as u64, *fewer)
+            }
+            (Fold::Sum, Value::Float(_)) => self.sum.value().into(),
+            (_, value) => value,
         }
     }
 }
@@ -257,7 +338,12 @@ struct Sliding {
 }
 
 impl Sliding {
-    fn over(&mut self, frame: Range<usize>, fold: &Fold, value: &dyn Fn(usize) -> Value) -> Value {
+    fn over(
+        &mut self,
+        frame: Range<usize>,
+        fold: &Fold,
+        value: &dyn Fn(usize) -> Value,
+    ) -> Partial {
         for at in self.frame.end..frame.end {
             self.newer = self.newer.with(&Partial::of(value(at)), fold);
         }
@@ -273,14 +359,8 @@ impl Sliding {
             self.older.pop();
         }
         self.frame = frame;
-        let all = self
-            .older
+        self.older
             .last()
-            .map_or(self.newer.clone(), |older| older.with(&self.newer, fold));
-        match (fold, all.value) {
-            (Fold::Count, _) => all.count.into(),
-            (Fold::Sum, Value::Float(_)) => all.sum.value().into(),
-            (_, value) => value,
-        }
+            .map_or(self.newer.clone(), |older| older.with(&self.newer, fold))
     }
 }

@@ -8,6 +8,7 @@
 mod differential;
 mod executor;
 mod generate;
+mod inputs;
 mod logic;
 mod memory;
 mod mutated;
