@@ -314,6 +314,7 @@ async fn answer(mut call: Call<'_>) -> Result<Response<ReplyBody>> {
             start,
             options: options.clone(),
             is_clickhouse: true,
+            forced_nulls: Default::default(),
             zone: Default::default(),
             import: None,
         })),
