@@ -229,3 +229,29 @@ fn for_update_conflicts_with_changes_of_its_rows() {
     ",
     );
 }
+
+#[test]
+fn copy_forces_nulls_and_rounds_no_numeric() {
+    let Some((_node, mut client, _)) = connect("forced-nulls") else {
+        return;
+    };
+    script(
+        &mut client,
+        "CREATE TABLE t (a text, b text, c text, n numeric)",
+    );
+    let forced = "COPY t FROM STDIN (FORMAT csv, FORCE_NULL (a, n), FORCE_NOT_NULL (b))";
+    client
+        .copy(forced, "\"\",,\"\",\"\"\n\"x\",y,,1.50\n")
+        .unwrap();
+    let error = client.copy(forced, ",,,1e-10\n").unwrap_err().0;
+    assert!(error.contains("decimal places"), "{error}");
+    script(
+        &mut client,
+        "
+        SELECT * FROM t ORDER BY a => x,y,null,1.5;null,,,null
+        COPY t FROM STDIN (FORCE_NULL (a)) !! format text
+        COPY t TO STDOUT (FORMAT csv, FORCE_NULL (a)) !! only to COPY FROM
+        COPY t (a) FROM STDIN (FORMAT csv, FORCE_NULL (b)) !! is not copied
+    ",
+    );
+}

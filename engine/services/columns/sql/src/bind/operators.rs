@@ -63,7 +63,7 @@ impl Planner<'_> {
             "^" => self.call("power", vec![left, right]),
             "&" => self.call("bitand", vec![left, right]),
             "|" => self.call("bitor", vec![left, right]),
-            "<<" | ">>" | "#" if !self.is_clickhouse() => self.bit_operator(symbol, left, right),
+            "<<" | ">>" if !self.is_clickhouse() => self.shift(symbol, left, right),
             "||" if !self.is_clickhouse()
                 && [&left, &right].iter().any(|side| side.ty == Type::Bytes)
                 && [&left, &right]

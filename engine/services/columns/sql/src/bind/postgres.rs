@@ -221,11 +221,8 @@ impl<'a> Planner<'a> {
         ))
     }
 
-    /// Binds `<<`, `>>` and `#`. A shift stays within the width of the left operand.
-    pub(super) fn bit_operator(&mut self, symbol: &str, left: Expr, right: Expr) -> Result<Expr> {
-        if symbol == "#" {
-            return self.listed("bitxor", vec![left, right]);
-        }
+    /// Binds `<<` and `>>`. The result stays within the width of the left operand.
+    pub(super) fn shift(&mut self, symbol: &str, left: Expr, right: Expr) -> Result<Expr> {
         let ty = match left.ty {
             Type::Int16 => Type::Int16,
             _ if left.fits_integer() => Type::Int32,

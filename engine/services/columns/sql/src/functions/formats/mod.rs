@@ -105,7 +105,7 @@ fn time_field(template: &str) -> Option<(Field<'_>, usize)> {
         0
     };
     let Some(field) = pattern(&template[prefix..], TIME_PATTERNS) else {
-        // A prefix without a pattern has no effect.
+        // A prefix without a pattern is a field without a name, which is rejected.
         return (prefix > 0).then_some((
             Field {
                 name: "",

@@ -2,7 +2,7 @@
 
 use super::{Call, Field, Item, ROMAN_MONTHS, invalid, items, ordinal_suffix, time_field};
 use crate::{
-    Result, SessionZone, Subtype, Type, Value,
+    Error, Result, SessionZone, Subtype, Type, Value,
     functions::dates::{iso_week, weekday},
     time::{DAY, HOUR, Interval, JULIAN_EPOCH, MINUTE, MONTHS, SECOND, WEEKDAYS, civil, first_of},
     zone::offset_text,
@@ -61,6 +61,9 @@ pub(super) fn to_char(call: &mut Call) -> Result<Value> {
     for item in items(&template, time_field) {
         match item {
             Item::Plain(letter) | Item::Quoted(letter) => result.push(letter),
+            Item::Field(Field { name: "", .. }) => {
+                return Err(Error::unsupported(format!("to_char format \"{template}\"")));
+            }
             Item::Field(field) => match fields.digits(field).or_else(|| fields.word(field)) {
                 Some(text) => result += &text,
                 None => {
@@ -155,7 +158,7 @@ impl Fields<'_> {
         let day = self.date.map(|date| WEEKDAYS[weekday(date) as usize]);
         let abbreviation = |(zone, utc): (&SessionZone, i64)| zone.abbreviation(utc);
         let (word, width) = match field.name {
-            "FX" | "" => (String::new(), 0),
+            "FX" => (String::new(), 0),
             "AM" | "PM" => (if is_morning { "AM" } else { "PM" }.into(), 0),
             "A.M." | "P.M." => (if is_morning { "A.M." } else { "P.M." }.into(), 0),
             "AD" | "BC" => self.date.map(|_| ("AD".into(), 0))?,
