@@ -71,8 +71,13 @@ pub(crate) fn current_rows<'c>(
 
     names.push(None);
     let catalog = Fixed(vec![("t", rows)]);
-    View::new(query(ReplacementScope::Partition), dialect(schema), names, catalog)
-        .with_final(query(ReplacementScope::Table))
+    View::new(
+        query(ReplacementScope::Partition),
+        dialect(schema),
+        names,
+        catalog,
+    )
+    .with_final(query(ReplacementScope::Table))
 }
 
 /// Plans the query for the ids of the rows that are replaced within a scope.

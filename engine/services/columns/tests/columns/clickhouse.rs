@@ -5,7 +5,10 @@ use crate::{Node, odd_input::post, rows};
 use std::io::Read;
 
 /// ClickHouse's results, as `cargo xtask conformance clickhouse` records them.
-const RECORDING: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../fixtures/columns/clickhouse.jsonl.gz");
+const RECORDING: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../../../fixtures/columns/clickhouse.jsonl.gz"
+);
 
 /// Returns the rows of a statement, or its error.
 fn run(node: &Node, sql: &str) -> Result<String, String> {
@@ -150,7 +153,9 @@ fn rejections_name_what_is_unsupported() {
         assert_rejected(&node, sql, reason);
     }
 
-    let nested = (0..20).fold("nullIf(s, '')".to_owned(), |json, _| format!("JSONExtractRaw({json}, 'k')"));
+    let nested = (0..20).fold("nullIf(s, '')".to_owned(), |json, _| {
+        format!("JSONExtractRaw({json}, 'k')")
+    });
     assert_rejected(&node, &format!("SELECT {nested} FROM t"), "too complex");
 
     // Names that ClickHouse lacks keep their meaning, and so do the defaults of a table from the other dialect.

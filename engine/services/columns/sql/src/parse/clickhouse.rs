@@ -56,7 +56,10 @@ pub(super) fn rewrite(tokens: Tokens) -> Tokens {
                 closers.push(Token::Gt);
                 rest = &after[1..];
             }
-            Token::Number(zero, _) if zero == "0" && let Some(number) = binary_digits(first, after) => {
+            Token::Number(zero, _)
+                if zero == "0"
+                    && let Some(number) = binary_digits(first, after) =>
+            {
                 rewritten.push(like(Token::Number(number.to_string(), false)));
                 rest = &after[1..];
             }
@@ -92,7 +95,9 @@ pub(super) fn rewrite(tokens: Tokens) -> Tokens {
 
 /// Parses the rest of a literal such as `0b101`, which `sqlparser` takes for an alias of 0.
 fn binary_digits(zero: &TokenWithSpan, after: &[TokenWithSpan]) -> Option<u64> {
-    let next = after.first().filter(|next| next.span.start == zero.span.end)?;
+    let next = after
+        .first()
+        .filter(|next| next.span.start == zero.span.end)?;
     u64::from_str_radix(next.token.to_string().strip_prefix('b')?, 2).ok()
 }
 

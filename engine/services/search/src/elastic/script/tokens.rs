@@ -102,7 +102,9 @@ fn string(text: &str, quote: char) -> Outcome<(Token, usize)> {
             '\\' => match letters.next() {
                 Some((_, escaped)) if escaped == quote || escaped == '\\' => value.push(escaped),
                 _ => {
-                    return fail("a backslash in a string can escape only a backslash or the quote");
+                    return fail(
+                        "a backslash in a string can escape only a backslash or the quote",
+                    );
                 }
             },
             _ if letter == quote => return Ok((Token::Literal(Literal::Text(value)), offset + 1)),

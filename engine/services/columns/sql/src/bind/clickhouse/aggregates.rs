@@ -268,7 +268,10 @@ impl<'a> Planner<'a> {
         let has_totals = match written {
             ast::GroupByExpr::All(modifiers) => !modifiers.is_empty(),
             ast::GroupByExpr::Expressions(keys, modifiers) => {
-                !modifiers.is_empty() || keys.iter().any(|key| matches!(key, ast::Expr::Rollup(_) | ast::Expr::Cube(_)))
+                !modifiers.is_empty()
+                    || keys
+                        .iter()
+                        .any(|key| matches!(key, ast::Expr::Rollup(_) | ast::Expr::Cube(_)))
             }
         };
         (has_totals && self.is_clickhouse()).then(|| Expr::literal(Type::Time, 0))

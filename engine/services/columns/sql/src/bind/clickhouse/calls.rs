@@ -204,7 +204,9 @@ impl<'a> Planner<'a> {
                 }
             }
             // ClickHouse ignores the types after a value that cannot be null.
-            ("coalesce" | "ifnull", [first, ..]) if first.ty == Type::Float32 && !first.nullable => {
+            ("coalesce" | "ifnull", [first, ..])
+                if first.ty == Type::Float32 && !first.nullable =>
+            {
                 self.coalesce(arguments.to_vec())?.cast(first.ty)
             }
             ("log" | "log10", [_, _]) => return Err(Error::unsupported("a logarithm with a base")),

@@ -119,10 +119,7 @@ impl<'a> Planner<'a> {
         };
         let mut converted = match name {
             _ if value.value().is_some_and(Value::is_null) => self.convert(value, to)?,
-            _ if is_nullable && let Some(parsed) = self.parsed_number(name, &value)? =>
-            {
-                parsed
-            }
+            _ if is_nullable && let Some(parsed) = self.parsed_number(name, &value)? => parsed,
             _ if integer_range(name).is_some() => self.convert_to_integer(value, name)?,
             _ if matches!(to.ty, Type::Decimal(..)) => {
                 let has_precision = !arguments.is_empty() || name.contains("int");
@@ -167,7 +164,9 @@ impl<'a> Planner<'a> {
             };
             return Ok(Some(null_with(&value, result)));
         }
-        if value.nullable && let Some(parsed) = self.parsed_number(target, &value)? {
+        if value.nullable
+            && let Some(parsed) = self.parsed_number(target, &value)?
+        {
             return Ok(Some(parsed));
         }
 

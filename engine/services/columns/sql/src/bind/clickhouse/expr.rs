@@ -27,7 +27,8 @@ fn check_size(value: &Expr) -> Result<()> {
         nodes > MAX_NODES
     });
     if is_too_large {
-        return Err(ErrorKind::Limit.because("an expression is too complex; compute a part of it in a subquery"));
+        return Err(ErrorKind::Limit
+            .because("an expression is too complex; compute a part of it in a subquery"));
     }
     Ok(())
 }
