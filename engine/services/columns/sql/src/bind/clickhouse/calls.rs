@@ -149,7 +149,7 @@ impl<'a> Planner<'a> {
         for family in [
             Self::number_function,
             Self::text_function,
-            Self::time_function,
+            Self::clickhouse_time_function,
             Self::list_function,
         ] {
             if let Some(result) = family(self, name, &arguments)? {
@@ -288,7 +288,7 @@ impl<'a> Planner<'a> {
         }))
     }
 
-    fn time_function(&mut self, name: &str, arguments: &[Expr]) -> Result<Option<Expr>> {
+    fn clickhouse_time_function(&mut self, name: &str, arguments: &[Expr]) -> Result<Option<Expr>> {
         let all = arguments.to_vec();
         let unit_of = |unit: &Expr| Interval::of_unit(&unit.value()?.text());
         Ok(Some(match (name, arguments) {
