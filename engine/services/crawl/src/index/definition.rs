@@ -41,6 +41,16 @@ impl Definition<'_> {
             Err(problem) if problem.kind == ProblemKind::BadRequest => {
                 index.ensure(name, self.to_json(false)).await?
             }
+            // During an upgrade to data version 29, `english` is rejected in a new index, but can be added to an existing one.
+            Err(problem)
+                if problem.kind == ProblemKind::Unavailable
+                    && self.analyzers.contains(&"english") =>
+            {
+                index
+                    .ensure(name, Definition::default().to_json(true))
+                    .await?;
+                index.ensure(name, self.to_json(true)).await?
+            }
             result => result?,
         };
         Ok(meta["holdfast"]["embedding"]["model"]

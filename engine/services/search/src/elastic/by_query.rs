@@ -110,7 +110,7 @@ impl Work {
         let mut bytes = 0;
         for address in self.matches[first..].iter().take(BATCH.0) {
             let (document, view) = (search.document(*address)?, &self.views[address.view()]);
-            bytes += document.source.len();
+            let source_bytes = document.source.len();
             let (index, source, if_version) = match &self.job.change {
                 Change::Copy(target) => (
                     &target.index,
@@ -125,6 +125,11 @@ impl Work {
                     script::update(script, &view.name, &document.id, &source, "index", self.now)?
                 }
                 (_, None) => Some(Action::Put(source)),
+            };
+            // A script may make a document much larger.
+            bytes += match &action {
+                Some(Action::Put(source)) => source.len().max(source_bytes),
+                _ => source_bytes,
             };
 
             let routing = action

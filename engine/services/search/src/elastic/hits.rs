@@ -408,6 +408,8 @@ impl<'a> Wanted<'a> {
         for (name, script) in &self.scripts {
             let value =
                 Columns::read(search, script, &[hit.address])?.evaluate(hit.address, hit.score)?;
+            // A hit is counted only when it is complete, and each of its scripts may give a large value.
+            self.scope.budget.spend_tree(&value.to_string())?;
             extras.fields.insert(
                 (*name).to_owned(),
                 if value.is_array() {

@@ -222,7 +222,17 @@ impl Scripted {
         mut conditional: ConditionalWrite,
         (index, found): Current,
         now: i64,
+        added_bytes: &mut usize,
     ) -> Result<Step, Error> {
+        // The results of all scripts of a request are retained until they are proposed.
+        if *added_bytes > script::MAX_BYTES {
+            return Err(format!(
+                "the scripts of the request exceed the limit of {} added bytes; send fewer updates at once",
+                script::MAX_BYTES
+            )
+            .into());
+        }
+
         let write = &mut conditional.write;
         let id = write.id.clone().unwrap_or_default();
         let version = found.as_ref().map(|(document, _)| document.version);
@@ -260,6 +270,12 @@ impl Scripted {
                 version: version.unwrap_or(0),
             })));
         };
+        if let Action::Put(source) | Action::Create(source) = &action {
+            let old_bytes = found
+                .as_ref()
+                .map_or(0, |(document, _)| document.source.len());
+            *added_bytes += source.len().saturating_sub(old_bytes);
+        }
         (write.action, write.if_version) = (action, version);
         conditional.options.routing = conditional
             .options
@@ -294,10 +310,11 @@ async fn run_scripts(
         })
         .await?;
     let now = reach.now();
+    let mut added_bytes = 0;
     let steps = updates.into_iter().zip(found.unwrap_or(absent)).map(
         move |((write, scripted), current)| {
             current
-                .and_then(|current| scripted.run(write, current, now))
+                .and_then(|current| scripted.run(write, current, now, &mut added_bytes))
                 .unwrap_or_else(|error| Step::Done(Err(error.into())))
         },
     );

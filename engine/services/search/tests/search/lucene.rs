@@ -349,17 +349,22 @@ fn cranfield_is_ranked_well() {
     else {
         return;
     };
+    let stop_words: Vec<&str> = "_english_ been being did do does doing from had has have having how its than them those were \
+        what when where which whom whose why".split(' ').collect();
+    let settings = json!({"analysis": {"analyzer": {"questions": {"type": "english", "stopwords": stop_words}}}});
     let mut missed = Vec::new();
     for (analyzer, least) in [
         // The collection's own P@10 is 0.2319, which is one hit more in all questions together.
         ("standard", [0.2835, 0.3672, 0.23]),
-        ("english", [0.315, 0.3672, 0.2319]),
+        // With Lucene's stop words.
+        ("english", [0.3129, 0.3672, 0.2319]),
+        ("questions", [0.315, 0.3672, 0.2319]),
     ] {
         elastic(
             &node,
             "PUT",
             analyzer,
-            json!({"mappings": {"properties": {"text": {"type": "text", "analyzer": analyzer}}}}),
+            json!({"settings": settings, "mappings": {"properties": {"text": {"type": "text", "analyzer": analyzer}}}}),
         );
         put_all(
             &node,

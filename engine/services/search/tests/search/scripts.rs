@@ -8,7 +8,19 @@ use serde_json::{Value, json};
 const RESULTS: &str = include_str!("scripts.txt");
 
 /// Scripts that would not end, exhaust the memory or store a wrapped number, each with a part of its error.
-const REJECTED: [(&str, &str); 6] = [
+const REJECTED: [(&str, &str); 9] = [
+    (
+        "def s = 'a'; for (int i = 0; i < 20; ++i) { s += s } def m = [s: 1]; for (;;) { m[s] }",
+        "bytes",
+    ),
+    (
+        "def s = 'a'; for (int i = 0; i < 20; ++i) { s += s } for (;;) { s === s }",
+        "bytes",
+    ),
+    (
+        "def s = 'a'; for (int i = 0; i < 20; ++i) { s += s } for (;;) { 'b'.contains(s) }",
+        "bytes",
+    ),
     ("def s = 'a'; for (;;) { s += s }", "bytes"),
     ("def l = [1]; for (;;) { l.addAll(l) }", "bytes"),
     (
@@ -85,4 +97,24 @@ fn scripts_in_searches_read_fields_and_leave_their_parameters_alone() {
         call(&node, "POST", "/elasticsearch/t/_search", &change).0,
         400
     );
+}
+
+#[test]
+fn the_results_of_a_script_are_limited_across_documents() {
+    let Some(node) = Engine::start("search-script-results") else {
+        return;
+    };
+    put_all(&node, "t", (1..=20).map(|id| (id, json!({"n": id}))));
+    let large = "def s = 'a'; for (int i = 0; i < 24; ++i) { s += s } return s";
+    for body in [
+        json!({"sort": {"_script": {"type": "string", "script": large}}}),
+        json!({"size": 0, "aggs": {"a": {"cardinality": {"script": large}}}}),
+    ] {
+        let (status, response) = call(&node, "POST", "/elasticsearch/t/_search", &body.to_string());
+        assert_eq!(status, 400, "{body}");
+        assert!(
+            text(&response["error"]["reason"]).contains("for all documents"),
+            "{response}"
+        );
+    }
 }

@@ -3,13 +3,19 @@
 use super::{
     Outcome, Script, fail,
     run::Document,
-    value::{Heap, Value},
+    value::{Heap, MAX_BYTES, Value},
 };
 use holdfast_fulltext::{
     Action, Address, Encoding, Error, Field, Key, Kind, Search, check_cancelled, source,
 };
 use serde_json::{Value as Json, json};
-use std::{cell::RefCell, collections::BTreeMap};
+use std::{
+    cell::{Cell, RefCell},
+    collections::BTreeMap,
+};
+
+/// The size of a result that does not count towards the limit for all documents together.
+const SMALL_RESULT_BYTES: usize = 1 << 10;
 
 /// The type to which an aggregation or a sort converts the results of a script.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -28,6 +34,8 @@ pub(in crate::elastic) struct Columns<'a> {
     /// The heap that all runs use, so that the parameters are converted only once.
     heap: RefCell<Heap>,
     params: Value,
+    /// The total size of the results so far, beyond [`SMALL_RESULT_BYTES`] each.
+    result_bytes: Cell<usize>,
 }
 
 /// Returns a key as an item of `doc['field']`.
@@ -77,6 +85,7 @@ impl<'a> Columns<'a> {
             values,
             heap: heap.into(),
             params,
+            result_bytes: Cell::new(0),
         })
     }
 
@@ -100,8 +109,24 @@ impl<'a> Columns<'a> {
         };
         let result = self.script.program.run(&mut heap, &globals, Some(&row));
         result
-            .and_then(|result| convert(&heap, result))
+            .and_then(|result| {
+                let before = heap.spent();
+                let converted = convert(&heap, result)?;
+                self.count_result(heap.spent() - before).map(|()| converted)
+            })
             .map_err(|error| self.script.failed(error))
+    }
+
+    /// Bounds the memory of a sort or an aggregation, which retains the results for all documents.
+    fn count_result(&self, bytes: usize) -> Outcome<()> {
+        let total = self.result_bytes.get() + bytes.saturating_sub(SMALL_RESULT_BYTES);
+        self.result_bytes.set(total);
+        if total > MAX_BYTES {
+            return fail(format!(
+                "its results for all documents exceed the limit of {MAX_BYTES} bytes"
+            ));
+        }
+        Ok(())
     }
 
     /// Runs the script on one of the documents.

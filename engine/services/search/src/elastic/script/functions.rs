@@ -34,6 +34,7 @@ pub(super) fn constant(name: &str) -> Option<Value> {
 
 /// Reads `target[key]`. A negative index counts from the end of a list.
 pub(super) fn element(heap: &Heap, target: &Value, key: &Value) -> Outcome<Value> {
+    heap.scan(key)?;
     match (target, key) {
         (Value::Map(map), Value::Text(key)) => Ok(heap.member(*map, key)),
         (Value::Map(_), _) => Ok(Value::Null),
@@ -101,6 +102,14 @@ pub(super) fn method(
     name: &str,
     arguments: &[Value],
 ) -> Outcome<Value> {
+    // The first argument may be a key or a text to search for, and an entry looks up its own key.
+    if let Some(first) = arguments.first() {
+        heap.scan(first)?;
+    }
+    if matches!(target, Value::Entry(..)) {
+        heap.scan(target)?;
+    }
+
     match (target, name, arguments) {
         (Value::Null, ..) => fail(format!("cannot call [{name}] on [null]")),
         (_, "equals", [other]) => heap.equals(target, other).map(Value::Boolean),
@@ -217,6 +226,7 @@ fn map_method(heap: &mut Heap, map: usize, name: &str, arguments: &[Value]) -> O
         ("putAll", [Value::Map(other)]) => {
             let added = heap.map(*other).clone();
             heap.spend_items(added.len())?;
+            heap.spend(added.keys().map(|key| key.len()).sum())?;
             heap.change_map(map, |members| members.extend(added))?;
             Value::Null
         }
@@ -250,7 +260,6 @@ fn text_method(heap: &mut Heap, text: &str, name: &str, arguments: &[Value]) -> 
         ("indexOf", [Value::Text(part)]) => Value::position(text.find(&**part).map(units)),
         ("lastIndexOf", [Value::Text(part)]) => Value::position(text.rfind(&**part).map(units)),
         ("equalsIgnoreCase", [Value::Text(other)]) => {
-            heap.spend(other.len())?;
             Value::Boolean(text.to_lowercase() == other.to_lowercase())
         }
         ("substring", [Value::Int(start)]) => substring(heap, text, *start, None)?,

@@ -20,6 +20,7 @@ use holdfast_fulltext::{
 use parse::Program;
 use serde_json::{Value as Json, json};
 use std::sync::Arc;
+pub(super) use value::MAX_BYTES;
 use value::{Heap, Value};
 
 /// The result of parsing or running a part of a script. [`Script`] adds the source to the error.

@@ -186,7 +186,10 @@ pub(super) fn binary(heap: &Heap, operator: &str, left: &Value, right: &Value) -
     let order = || promote(left, right).map(|(left, right)| order(&left, &right));
     let result = match operator {
         "+" | "-" | "*" | "/" | "%" => return arithmetic(operator, left, right),
-        "===" | "!==" => (left == right) == (operator == "==="),
+        "===" | "!==" => {
+            heap.scan(left)?;
+            (left == right) == (operator == "===")
+        }
         "==" | "!=" => {
             let is_equal = match order() {
                 Some(order) => order == Some(Ordering::Equal),

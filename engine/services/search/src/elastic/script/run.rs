@@ -243,7 +243,9 @@ impl Run<'_> {
             Expression::Map(entries) => {
                 let mut members = Members::new();
                 for (name, value) in entries {
-                    members.insert(key(&self.evaluate(name)?)?, self.evaluate(value)?);
+                    let name = self.evaluate(name)?;
+                    self.heap.scan(&name)?;
+                    members.insert(key(&name)?, self.evaluate(value)?);
                 }
                 self.heap.new_map(members)
             }

@@ -6,7 +6,7 @@ use serde_json::Value as Json;
 use std::{cell::Cell, collections::BTreeMap, rc::Rc};
 
 /// The maximum total size of the values that one run builds or scans.
-const MAX_BYTES: usize = 256 << 20;
+pub(in crate::elastic) const MAX_BYTES: usize = 256 << 20;
 /// The size that is counted for an item of a list or a map.
 const ITEM_BYTES: usize = 32;
 /// The maximum nesting of a value that is compared, printed or returned. A value that contains itself exceeds it.
@@ -166,6 +166,19 @@ impl Heap {
         self.spend(count * ITEM_BYTES)
     }
 
+    /// Counts the text of a value that is compared, searched for or looked up as a key.
+    pub fn scan(&self, value: &Value) -> Outcome<()> {
+        match value {
+            Value::Text(text) | Value::Entry(_, text) => self.spend(text.len()),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the total size of the values that the run has built or scanned.
+    pub fn spent(&self) -> usize {
+        self.spent.get()
+    }
+
     pub fn new_text(&self, text: &str) -> Outcome<Value> {
         self.spend(ITEM_BYTES + text.len()).map(|()| text.into())
     }
@@ -299,9 +312,7 @@ impl Heap {
                 "a value contains itself, or is nested more than {MAX_DEPTH} levels deep"
             ));
         }
-        if let Value::Text(text) | Value::Entry(_, text) = value {
-            self.spend(text.len())?;
-        }
+        self.scan(value)?;
         self.spend_items(1).map(|()| depth + 1)
     }
 
