@@ -10,15 +10,15 @@ const RESULTS: &str = include_str!("scripts.txt");
 /// Scripts that would not end, exhaust the memory or store a wrapped number, each with a part of its error.
 const REJECTED: [(&str, &str); 9] = [
     (
-        "def s = 'a'; for (int i = 0; i < 20; ++i) { s += s } def m = [s: 1]; for (;;) { m[s] }",
+        "def s='a'; while (s.length()<9999) {s+=s} def m = [s: 1]; for (;;) { m[s] }",
         "bytes",
     ),
     (
-        "def s = 'a'; for (int i = 0; i < 20; ++i) { s += s } for (;;) { s === s }",
+        "def s='a'; while (s.length()<9999) {s+=s} for (;;) { s === s }",
         "bytes",
     ),
     (
-        "def s = 'a'; for (int i = 0; i < 20; ++i) { s += s } for (;;) { 'b'.contains(s) }",
+        "def s='a'; while (s.length()<9999) {s+=s} for (;;) { 'b'.contains(s) }",
         "bytes",
     ),
     ("def s = 'a'; for (;;) { s += s }", "bytes"),

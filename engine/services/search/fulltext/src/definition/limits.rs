@@ -13,9 +13,12 @@ pub(super) const MAPPING_LIMITS: [&str; 5] = [
     "nested_objects",
 ];
 
-/// The settings that limit the range of sizes in an analysis step: the step's type, the options for its lowest and its highest
-/// size, and their defaults.
-const SIZE_LIMITS: [(&str, &str, [(&str, usize); 2]); 2] = [
+/// The name of an option, and its default.
+type SizeOption = (&'static str, usize);
+
+/// The settings that limit the range of sizes in an analysis step, each with the step's type and the options for its lowest and
+/// its highest size.
+const SIZE_LIMITS: [(&str, &str, [SizeOption; 2]); 2] = [
     (
         "max_ngram_diff",
         "ngram",
