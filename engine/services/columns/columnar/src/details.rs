@@ -18,8 +18,8 @@ pub const DETAILS_SINCE: u32 = 21;
 const HAS_DETAILS: u64 = 1 << 32;
 /// The flags that announce details followed by a partition key.
 const HAS_PARTITION_KEY: u64 = HAS_DETAILS | 1 << 33;
-/// The first data version that can read a partition key and an enum column.
-const PARTITIONS_AND_ENUMS_SINCE: u32 = 29;
+/// The first data version that can read a partition key, an enum, and `numeric` without a precision.
+const EXTENDED_DETAILS_SINCE: u32 = 29;
 
 /// The definition of a relation, beyond its columns and its sort order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -199,8 +199,9 @@ impl Details {
     #[doc(hidden)]
     pub fn later_version(&self) -> Option<u32> {
         let mut columns = self.columns.values();
-        let has_enum = columns.any(|column| matches!(column.subtype, Subtype::Enum { .. }));
-        (has_enum || self.partition_by.is_some()).then_some(PARTITIONS_AND_ENUMS_SINCE)
+        let has_new_subtype =
+            columns.any(|column| matches!(column.subtype, Subtype::Enum { .. } | Subtype::Numeric));
+        (has_new_subtype || self.partition_by.is_some()).then_some(EXTENDED_DETAILS_SINCE)
     }
 
     /// Returns whether rows become obsolete without being deleted.
@@ -399,6 +400,22 @@ mod tests {
             (schema, 7)
         );
         assert!(postcard::from_bytes::<Released>(&bytes).is_err());
+    }
+
+    #[test]
+    fn enums_and_numeric_without_a_precision_need_data_version_29() {
+        let enumeration = Subtype::Enum {
+            is_alphabetical: true,
+        };
+        for (subtype, version) in [
+            (enumeration, Some(29)),
+            (Subtype::Numeric, Some(29)),
+            (Subtype::Jsonb, None),
+        ] {
+            let mut details = Details::default();
+            details.columns.entry(1).or_default().subtype = subtype;
+            assert_eq!(details.later_version(), version, "{subtype:?}");
+        }
     }
 
     #[test]

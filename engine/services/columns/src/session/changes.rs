@@ -314,11 +314,14 @@ impl Session {
                 Effect::Files(table, ..) => names.check(WRITES, table)?,
                 _ => {}
             }
-            if let Effect::Step(Step::Create(_, schema) | Step::Redefine(_, schema)) = effect
+            if let Effect::Step(Step::Create(name, schema) | Step::Redefine(name, schema)) = effect
                 && let Some(version) = schema.details.later_version()
+                && !names.is_temporary(name)
                 && !columns.supports(version).await
             {
-                return Err(define::not_upgraded());
+                return Err(ErrorKind::Unavailable.because(
+                    "numeric without a precision, Enum and a partitioned ReplacingMergeTree are not available until all members of the cluster are upgraded and have been reachable; for numeric, declare a type such as numeric(38,9)",
+                ));
             }
             adds_data |= matches!(effect, Effect::Step(Step::Create(..) | Step::Insert(..)));
         }

@@ -117,13 +117,6 @@ pub(super) fn ids_of(schema: &Schema, names: &[String]) -> Result<Vec<u32>> {
         .collect()
 }
 
-/// Returns the error for a definition that some members of the cluster could not read.
-pub(super) fn not_upgraded() -> Error {
-    ErrorKind::Unavailable.because(
-        "this definition is not available until all members of the cluster are upgraded and have been reachable",
-    )
-}
-
 /// Returns whether the text of an expression refers to a column.
 pub(super) fn uses_column(sql: &str, dialect: Dialect, column: &str) -> bool {
     !rename_column(sql, dialect, column, "\0").is_ok_and(|renamed| renamed == sql)
@@ -343,7 +336,9 @@ impl Definition<'_> {
         {
             return Ok(());
         }
-        Err(not_upgraded())
+        Err(ErrorKind::Unavailable.because(
+            "this definition is not available until all members of the cluster are upgraded and have been reachable",
+        ))
     }
 
     /// Adds the step that creates the relation.

@@ -48,8 +48,6 @@ use holdfast_host::BoxFuture;
 pub(crate) use settings::{REPORTED, Settings, WORKERS, is_listed};
 use std::{net::SocketAddr, sync::Arc};
 
-/// The first data version that can read a column of `numeric` without a precision.
-const NUMERIC_SINCE: u32 = 29;
 /// The maximum number of attempts for a single-statement transaction that hits conflicts.
 const ATTEMPTS: u32 = 20;
 /// The maximum memory of a parsed statement, as a multiple of `columns.query_bytes`, and the least that this can be.
@@ -392,7 +390,6 @@ impl Session {
         let (host, used) = (self.columns.host(), transaction.draft.uploads().to_vec());
         let began = host.now();
         let finished = transaction.draft.finish(self.key.clone(), transaction.rows);
-        self.check_version(&finished.steps).await?;
         let changes = self.audited.map(|remote| (remote, finished.summary()));
         let is_definition = |step: &Step| !matches!(step, Step::Insert(..) | Step::Delete(..));
         let definitions = finished
@@ -441,17 +438,6 @@ impl Session {
             transaction.temporary,
             &transaction.short_lived,
         )
-    }
-
-    /// Rejects definitions that a member of the cluster could not read.
-    async fn check_version(&self, steps: &[Step]) -> Result<()> {
-        let is_new = |step: &Step| matches!(step, Step::Create(_, schema) | Step::Redefine(_, schema) if !rows::unconstrained_columns(schema).is_empty());
-        if !steps.iter().any(is_new) || self.columns.supports(NUMERIC_SINCE).await {
-            return Ok(());
-        }
-        Err(ErrorKind::Unavailable.because(
-            "numeric without a precision is not available until all members of the cluster are upgraded; use a type such as numeric(38,9)",
-        ))
     }
 
     /// Keeps the state of a committed transaction.

@@ -148,7 +148,7 @@ impl<'a> Planner<'a> {
                     if name == "to_date" {
                         ":parse_date"
                     } else {
-                        ":parse_time"
+                        ":parse_template"
                     },
                     arguments,
                 )?

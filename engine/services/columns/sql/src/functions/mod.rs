@@ -264,3 +264,17 @@ impl Call {
 fn invalid<T>(message: impl Into<String>) -> Result<T> {
     Err(ErrorKind::Value.because(message))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::Function;
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn function_names_are_unique() {
+        let mut seen = BTreeSet::new();
+        let names = Function::all().flat_map(|function| function.names.split(' '));
+        let duplicates: Vec<_> = names.filter(|name| !seen.insert(*name)).collect();
+        assert!(duplicates.is_empty(), "{duplicates:?}");
+    }
+}

@@ -28,7 +28,7 @@ pub(super) const ALL: &[Function] = &[
             .div_euclid(DAY)
             .into())
     }),
-    function(":parse_time", &[TEXT, TEXT, TEXT], TimestampTz, |c| {
+    function(":parse_template", &[TEXT, TEXT, TEXT], TimestampTz, |c| {
         let written = parse::read(&c.text(1), &c.text(2))?;
         Ok(if written.offset.is_some() {
             written.utc()
