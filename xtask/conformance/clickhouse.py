@@ -26,7 +26,7 @@ SKIPPED = 77
 def original(seed: int) -> list[tuple[str, str]]:
     """Returns the statements that ClickHouse accepts, with their rows."""
     try:
-        import chdb.session
+        import chdb.session  # type: ignore[import-not-found]
     except ImportError:
         print("skipped: chdb is not installed")
         sys.exit(SKIPPED)
@@ -35,7 +35,8 @@ def original(seed: int) -> list[tuple[str, str]]:
     session.query("SET session_timezone = 'UTC', max_threads = 1")
 
     def run(sql: str) -> str:
-        return session.query(sql, "TSV").bytes().decode(errors="replace")
+        rows: bytes = session.query(sql, "TSV").bytes()
+        return rows.decode(errors="replace")
 
     spellings = {name.lower(): name for name in run("SELECT name FROM system.functions").split()}
     results = [(sql, run(sql)) for sql in SETUP + SCRIPTS]

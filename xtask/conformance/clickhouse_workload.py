@@ -39,7 +39,7 @@ UNSTABLE = re.compile(
 def listed(file: str, *constants: str) -> list[str]:
     """Returns the names in some of the planner's lists."""
     source = (PLANNER / file).read_text()
-    lists = (re.search(rf'const {constant}: &str =\s*"([^"]+)"', source)[1] for constant in constants)
+    lists = (re.findall(rf'const {constant}: &str =\s*"([^"]+)"', source)[0] for constant in constants)
     return [name for names in lists for name in names.replace("\\", "").split() if not UNSTABLE.fullmatch(name)]
 
 

@@ -3,11 +3,12 @@
 
     regress.py REGRESS_DIR POSTGRES_PORT ENGINE_PORT [FILE ...]
 
-REGRESS_DIR is `src/test/regress` of PostgreSQL 15's source. Both servers listen on loopback. The engine must be empty. In
-PostgreSQL, the role `holdfast` needs no password, and the database `holdfast_regress` is replaced.
+REGRESS_DIR is `src/test/regress` of PostgreSQL 15's source. Both servers listen on loopback. The engine must be
+empty. In PostgreSQL, the role `holdfast` needs no password, and the database `holdfast_regress` is replaced.
 
-Only statements that PostgreSQL accepts are counted. One that the engine rejects is rolled back in PostgreSQL, so that both
-keep the same tables. Standard output has a JSON line for each statement that is rejected or differs, standard error the totals.
+Only statements that PostgreSQL accepts are counted. One that the engine rejects is rolled back in PostgreSQL, so that
+both keep the same tables. Standard output has a JSON line for each statement that is rejected or differs, standard
+error the totals.
 """
 
 import collections
@@ -20,9 +21,11 @@ import struct
 import sys
 from collections.abc import Iterator
 
-FILES = """boolean char varchar text int2 int4 int8 float4 float8 numeric strings date time timestamp timestamptz interval
+FILES = """
+boolean char varchar text int2 int4 int8 float4 float8 numeric strings date time timestamp timestamptz interval
 horology case select select_distinct select_distinct_on select_having select_implicit subselect union join aggregates
-groupingsets window with limit arrays json jsonb update delete""".split()
+groupingsets window with limit arrays json jsonb update delete
+"""
 
 # Plans, functions, indexes, roles and planner settings are out of scope. The runner controls transactions itself.
 SKIPPED = re.compile(
@@ -127,7 +130,7 @@ def statements(directory: pathlib.Path, name: str) -> Iterator[tuple[str, bytes]
 
 
 def normalized(value: str | None, oid: int) -> str:
-    """Removes the documented differences between numbers: trailing zeros, and digits beyond the twelfth of a fraction."""
+    """Removes the documented differences between numbers: trailing zeros, and digits beyond the twelfth."""
 
     def number(match: re.Match[str]) -> str:
         digits = 6 if oid == 700 else 12 if match[1] and match[1].strip(".0") or match[2] else 100
@@ -165,8 +168,8 @@ def compare(postgres: Connection, engine: Connection, sql: str, data: bytes) -> 
             return {"outcome": "agrees"}
     return {
         "outcome": "differs",
-        "expected": [row for row, key in zip(expected, one) if key not in other][:3] or expected[:10],
-        "found": [row for row, key in zip(found, other) if key not in one][:3] or found[:10],
+        "expected": [row for row, key in zip(expected, one, strict=True) if key not in other][:3] or expected[:10],
+        "found": [row for row, key in zip(found, other, strict=True) if key not in one][:3] or found[:10],
     }
 
 
@@ -178,7 +181,7 @@ def main() -> None:
     admin.run("CREATE DATABASE holdfast_regress")
 
     totals: collections.Counter[object] = collections.Counter()
-    for name in ["test_setup", *(sys.argv[4:] or FILES)]:
+    for name in ["test_setup", *(sys.argv[4:] or FILES.split())]:
         postgres, engine = (Connection(port, "holdfast_regress") for port in ports)
         for connection in (postgres, engine):
             connection.run("SET TIME ZONE 'UTC'; SET statement_timeout = '5s'")

@@ -1,10 +1,7 @@
 //! The catalogues in which the queries of views, and other internal queries, are planned.
 
 use super::Scene;
-use crate::{
-    clickhouse::{replacing::current_rows, view_columns},
-    handle::READS,
-};
+use crate::{clickhouse::replacing::current_rows, handle::READS};
 use holdfast_columnar::{
     self as columnar, Column, Schema, Source, ViewDefinition,
     sql::{
@@ -69,6 +66,23 @@ impl Scene {
     }
 }
 
+/// Returns the first column of a view to which the query gives another type.
+fn changed_column<'s>(query: &Query, schema: &'s Schema) -> Option<&'s Column> {
+    let mut columns = query.fields.iter().zip(&schema.columns);
+    columns.find_map(|(field, column)| (field.ty != column.field.ty).then_some(column))
+}
+
+/// Returns the query if it has the types of a view's columns.
+fn with_types_of(schema: &Schema, query: Query) -> Result<Query> {
+    match changed_column(&query, schema) {
+        Some(column) => Err(ErrorKind::Type.because(format!(
+            "column {} would change its type",
+            quote(&column.field.name)
+        ))),
+        None => Ok(query),
+    }
+}
+
 /// The relations that a view's query names, as they were when the view was created.
 #[derive(Clone, Copy)]
 pub(crate) struct Sources<'a> {
@@ -91,8 +105,34 @@ impl<'a> Sources<'a> {
         View::new(self.view.sql.clone(), self.view.dialect(), names, self)
     }
 
-    /// Plans the view's query, and checks that it still has the view's columns.
+    /// Plans the view's query with the types of its columns. An earlier release may have given an expression another type.
     pub fn query(self, schema: &Schema) -> Result<Query> {
+        let query = self.select(schema, "*")?;
+        if changed_column(&query, schema).is_none() {
+            return Ok(query);
+        }
+
+        let columns = query.fields.iter().zip(&schema.columns).enumerate();
+        let items = columns.map(|(index, (field, column))| match column.field.ty {
+            ty if ty != field.ty && !ty.is_string() => format!("CAST(c{index} AS {ty})"),
+            _ => format!("c{index}"),
+        });
+        with_types_of(
+            schema,
+            self.select(schema, &Vec::from_iter(items).join(", "))?,
+        )
+    }
+
+    /// Checks that the query still has the view's columns. ClickHouse converts values that have another type.
+    pub fn check(self, schema: &Schema) -> Result<Query> {
+        if self.view.is_clickhouse {
+            return self.query(schema);
+        }
+        with_types_of(schema, self.select(schema, "*")?)
+    }
+
+    /// Plans a select list over the columns `c0`, `c1` and so on of the view's query.
+    fn select(self, schema: &Schema, items: &str) -> Result<Query> {
         struct Only<'a>(Sources<'a>, usize);
 
         impl Catalog for Only<'_> {
@@ -107,23 +147,11 @@ impl<'a> Sources<'a> {
             }
         }
 
-        let query = plan(
+        plan(
             self.scene,
             &Only(self, schema.columns.len()),
-            &format!("SELECT {} FROM v", view_columns(self.view, schema)),
-        )?;
-        match query
-            .fields
-            .iter()
-            .zip(&schema.columns)
-            .find(|(field, column)| field.ty != column.field.ty)
-        {
-            Some((_, column)) => Err(ErrorKind::Type.because(format!(
-                "column {} would change its type",
-                quote(&column.field.name)
-            ))),
-            None => Ok(query),
-        }
+            &format!("SELECT {items} FROM v"),
+        )
     }
 
     fn source(&self, name: &Name) -> Option<&'a Source> {

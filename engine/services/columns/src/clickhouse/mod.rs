@@ -19,7 +19,7 @@ use holdfast_api::{
     table::{self, Access, Call, Effect, Head, Operation, Path, Service},
 };
 use holdfast_columnar::{
-    Column, Key, Schema, ViewDefinition,
+    Key,
     sql::{Command, Dialect, Error, ErrorKind, Field, Result, SqlType, Statement, Subtype, Type},
 };
 use holdfast_host::BoxFuture;
@@ -144,16 +144,6 @@ fn scalar_name(ty: SqlType) -> String {
         Type::TimestampTz => "DateTime64(6, 'UTC')".into(),
         same => format!("{same:?}"),
     }
-}
-
-/// Returns the select list that reads the columns `c0`, `c1` and so on of a view's query. A ClickHouse view keeps the types
-/// that it was created with, which were different for some expressions in earlier releases.
-pub(crate) fn view_columns(view: &ViewDefinition, schema: &Schema) -> String {
-    let item = |(index, column): (usize, &Column)| match column.field.ty {
-        ty if view.is_clickhouse && !ty.is_string() => format!("CAST(c{index} AS {ty})"),
-        _ => format!("c{index}"),
-    };
-    Vec::from_iter(schema.columns.iter().enumerate().map(item)).join(", ")
 }
 
 fn error_response(error: Error) -> Response<ReplyBody> {

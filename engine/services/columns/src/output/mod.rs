@@ -112,13 +112,6 @@ struct Trimming {
     inner: Box<dyn Encode>,
 }
 
-fn trimming(inner: Box<dyn Encode>, types: &[SqlType]) -> Box<dyn Encode> {
-    Box::new(Trimming {
-        types: types.to_vec(),
-        inner,
-    })
-}
-
 impl Encode for Trimming {
     fn rows(&mut self, batch: &Batch, out: &mut Vec<u8>) -> Result<()> {
         let mut batch = batch.clone();
@@ -183,6 +176,14 @@ pub(crate) fn encoder(
             inner: json::Json::new(shape, spelling, &with_unique_names(fields), types),
         })
     };
+    // ClickHouse's spelling removes the trailing zeros of every decimal itself.
+    let trimming = |inner: Box<dyn Encode>| -> Box<dyn Encode> {
+        if !is_ours {
+            return inner;
+        }
+        let types = types.to_vec();
+        Box::new(Trimming { types, inner })
+    };
     let separated = |mut lines: Separated| -> Box<dyn Encode> {
         lines.headers.extend((headers == 2).then(|| {
             fields
@@ -192,7 +193,7 @@ pub(crate) fn encoder(
                 .collect()
         }));
         if is_ours {
-            return trimming(Box::new(lines), types);
+            return trimming(Box::new(lines));
         }
         lines.escaped = types.iter().map(|ty| ty.subtype.is_composite()).collect();
         Box::new(WithLists {
@@ -206,17 +207,16 @@ pub(crate) fn encoder(
             separated(Separated::csv(fields, spelling, headers > 0)),
             "text/csv; charset=utf-8",
         ),
-        "spreadsheet" if is_ours => (trimming(Box::new(Spreadsheet::new(fields)), types), "text/csv; charset=utf-8"),
+        "spreadsheet" if is_ours => (trimming(Box::new(Spreadsheet::new(fields))), "text/csv; charset=utf-8"),
         "tsv" | "tabseparated" => (
             separated(Separated::tsv(fields, spelling, headers > 0)),
             "text/tab-separated-values; charset=utf-8",
         ),
-        "json" if is_ours => (trimming(json(json::Shape::Ours), types), "application/json"),
+        "json" if is_ours => (trimming(json(json::Shape::Ours)), "application/json"),
         "json" => (json(json::Shape::Objects), "application/json"),
         "jsoncompact" => (json(json::Shape::Arrays), "application/json"),
         "jsonl" | "ndjson" | "jsonlines" | "jsoneachrow" => {
-            let lines: Box<dyn Encode> = json(json::Shape::Lines);
-(if is_ours { trimming(lines, types) } else { lines }, "application/x-ndjson")
+            (trimming(json(json::Shape::Lines)), "application/x-ndjson")
         }
         "parquet" => (
             exported(Exchange::Parquet)?,
@@ -236,8 +236,7 @@ pub(crate) fn encoder(
         ),
         "null" => (Box::new(Nothing), TEXT),
         _ if bare == "table" || bare.starts_with("pretty") => {
-            let table: Box<dyn Encode> = Box::new(table::Table::new(fields));
-(if is_ours { trimming(table, types) } else { table }, TEXT)
+            (trimming(Box::new(table::Table::new(fields))), TEXT)
         }
         _ if is_ours => return Err(holdfast_columnar::sql::ErrorKind::Unsupported.because(
             format!(

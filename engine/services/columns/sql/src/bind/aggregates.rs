@@ -21,7 +21,7 @@ use sqlparser::ast::{self, FunctionArgumentClause, FunctionArguments};
 pub(super) const NAMES: &str = "count sum avg min max bool_and bool_or every any any_value uniq uniqexact approx_count_distinct var_samp variance varsamp var_pop varpop \
     stddev stddev_samp stddevsamp stddev_pop stddevpop corr covar_pop covar_samp string_agg median quantile quantileexact quantile_cont quantile_disc percentile_cont \
     percentile_disc arg_min argmin min_by arg_max argmax max_by mode array_agg grouparray groupuniqarray json_agg jsonb_agg json_object_agg jsonb_object_agg quantiles regr_slope regr_intercept regr_r2 \
-regr_count regr_avgx regr_avgy regr_sxx regr_syy regr_sxy";
+    regr_count regr_avgx regr_avgy regr_sxx regr_syy regr_sxy";
 
 const WHOLE_SUM: Type = Type::Decimal(Type::MAX_DIGITS, 0);
 

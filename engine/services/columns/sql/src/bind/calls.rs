@@ -187,8 +187,10 @@ impl<'a> Planner<'a> {
             ("nullif", 2) => self.reusing(arguments.remove(0), |planner, value| {
                 let other = arguments.remove(0);
                 // As in PostgreSQL, a decimal or float on the right widens the result.
-                let is_promoted =
-                    value.ty.is_number() && other.ty.is_number() && !other.ty.is_integer();
+                let is_promoted = !planner.follows_clickhouse()
+                    && value.ty.is_number()
+                    && other.ty.is_number()
+                    && !other.ty.is_integer();
                 let null = Expr::null(if is_promoted { other.ty } else { Type::Text });
                 let is_same = planner.compare(Comparison::Equal, value.clone(), other)?;
                 planner.case(vec![(is_same, null)], value)

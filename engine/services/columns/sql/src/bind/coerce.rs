@@ -199,6 +199,7 @@ impl Planner<'_> {
     }
 
     pub(super) fn coalesce(&mut self, values: Vec<Expr>) -> Result<Expr> {
+        self.check_alternatives(&values)?;
         let values = self.unify(values)?;
         Ok(Expr::call(Op::Coalesce, values[0].ty, values))
     }
@@ -207,6 +208,7 @@ impl Planner<'_> {
     pub(super) fn case(&mut self, branches: Vec<(Expr, Expr)>, otherwise: Expr) -> Result<Expr> {
         let (conditions, mut results): (Vec<Expr>, Vec<Expr>) = branches.into_iter().unzip();
         results.push(otherwise);
+        self.check_alternatives(&results)?;
         let mut results = self.unify(results)?;
         let otherwise = results.pop().expect("it was pushed");
         let branches = conditions

@@ -545,16 +545,17 @@ impl<'a> Reader<'a> {
                 target => everything(&target)?,
             },
         };
-        match self.takes("TO STDOUT") {
-            true => {
-    let options = self.copy_options()?;
-    if !self.forced_nulls.null.is_empty() || !self.forced_nulls.not_null.is_empty() {
-        return Err(ErrorKind::Invalid.because("FORCE_NULL and FORCE_NOT_NULL apply only to COPY FROM"));
-    }
-    Ok(Statement::CopyOut(query, options))
-}
-            false => Err(ErrorKind::Unsupported.because("COPY supports only FROM STDIN and TO STDOUT; use \\copy in psql, or engine columns import")),
+        if !self.takes("TO STDOUT") {
+            return Err(ErrorKind::Unsupported.because("COPY supports only FROM STDIN and TO STDOUT; use \\copy in psql, or engine columns import"));
         }
+
+        let options = self.copy_options()?;
+        if !self.forced_nulls.null.is_empty() || !self.forced_nulls.not_null.is_empty() {
+            return Err(
+                ErrorKind::Invalid.because("FORCE_NULL and FORCE_NOT_NULL apply only to COPY FROM")
+            );
+        }
+        Ok(Statement::CopyOut(query, options))
     }
 
     /// Parses `COPY` options, in parentheses or in the older form without them.

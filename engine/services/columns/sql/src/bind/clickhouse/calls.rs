@@ -207,7 +207,7 @@ impl<'a> Planner<'a> {
             ("coalesce" | "ifnull", [first, ..])
                 if first.ty == Type::Float32 && !first.nullable =>
             {
-                self.coalesce(arguments.to_vec())?.cast(first.ty)
+                first.clone()
             }
             ("log" | "log10", [_, _]) => return Err(Error::unsupported("a logarithm with a base")),
             _ => return Ok(None),

@@ -174,6 +174,20 @@ impl<'a> Planner<'a> {
         })
     }
 
+    /// Rejects alternatives that ClickHouse combines in a `Variant`, where a `Float32` is shown with fewer digits.
+    pub(in crate::bind) fn check_alternatives(&self, values: &[Expr]) -> Result<()> {
+        let is_wide = |value: &Expr| {
+            value.value().is_none() && matches!(value.ty, Type::Int64 | Type::Decimal(..))
+        };
+        if self.follows_clickhouse()
+            && values.iter().any(|value| value.ty == Type::Float32)
+            && values.iter().any(is_wide)
+        {
+            return self.reject("a choice between a Float32 and a 64-bit integer or a decimal");
+        }
+        Ok(())
+    }
+
     /// Prepares values for their conversion to a common type, where ClickHouse chooses a narrower one.
     pub(in crate::bind) fn with_narrow_types(&self, values: Vec<Expr>) -> Vec<Expr> {
         if !self.is_clickhouse() {
