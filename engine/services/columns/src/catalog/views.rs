@@ -72,17 +72,6 @@ fn changed_column<'s>(query: &Query, schema: &'s Schema) -> Option<&'s Column> {
     columns.find_map(|(field, column)| (field.ty != column.field.ty).then_some(column))
 }
 
-/// Returns the query if it has the types of a view's columns.
-fn with_types_of(schema: &Schema, query: Query) -> Result<Query> {
-    match changed_column(&query, schema) {
-        Some(column) => Err(ErrorKind::Type.because(format!(
-            "column {} would change its type",
-            quote(&column.field.name)
-        ))),
-        None => Ok(query),
-    }
-}
-
 /// The relations that a view's query names, as they were when the view was created.
 #[derive(Clone, Copy)]
 pub(crate) struct Sources<'a> {
@@ -117,18 +106,14 @@ impl<'a> Sources<'a> {
             ty if ty != field.ty && !ty.is_string() => format!("CAST(c{index} AS {ty})"),
             _ => format!("c{index}"),
         });
-        with_types_of(
-            schema,
-            self.select(schema, &Vec::from_iter(items).join(", "))?,
-        )
-    }
-
-    /// Checks that the query still has the view's columns. ClickHouse converts values that have another type.
-    pub fn check(self, schema: &Schema) -> Result<Query> {
-        if self.view.is_clickhouse {
-            return self.query(schema);
+        let query = self.select(schema, &Vec::from_iter(items).join(", "))?;
+        match changed_column(&query, schema) {
+            Some(column) => Err(ErrorKind::Type.because(format!(
+                "column {} would change its type",
+                quote(&column.field.name)
+            ))),
+            None => Ok(query),
         }
-        with_types_of(schema, self.select(schema, "*")?)
     }
 
     /// Plans a select list over the columns `c0`, `c1` and so on of the view's query.

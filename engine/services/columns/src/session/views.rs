@@ -198,7 +198,7 @@ fn find<'a>(scene: &'a Scene, name: &Name) -> Result<(&'a Schema, &'a ViewDefini
 pub(super) fn check(scene: &Scene, name: &Name) -> Result<()> {
     let (schema, view) = find(scene, name)?;
     let checked = Sources::new(scene, view)
-        .check(schema)
+        .query(schema)
         .and_then(|_| match &view.destination {
             Some(table) => scene
                 .stored(table)?

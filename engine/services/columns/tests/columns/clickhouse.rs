@@ -78,24 +78,6 @@ fn recorded_results_are_reproduced() {
 }
 
 #[test]
-fn a_materialized_view_keeps_the_types_of_its_columns() {
-    let Some(node) = Node::start("columns-clickhouse-view-types", &[]) else {
-        return;
-    };
-    run_all(
-        &node,
-        &[
-            "CREATE TABLE t (n Int32) ENGINE = MergeTree ORDER BY tuple()",
-            "CREATE MATERIALIZED VIEW copied ENGINE = MergeTree ORDER BY n AS SELECT n FROM t",
-        ],
-    );
-    rows(&node.engine, "ALTER TABLE t ALTER n TYPE bigint");
-    run_all(&node, &["INSERT INTO t VALUES (7)"]);
-    assert_eq!(run(&node, "SELECT n FROM copied"), Ok("7\n".into()));
-    assert_rejected(&node, "INSERT INTO t VALUES (5000000000)", "out of range");
-}
-
-#[test]
 fn replaced_rows_never_return() {
     let Some(node) = Node::start("columns-clickhouse-replaced", &[]) else {
         return;

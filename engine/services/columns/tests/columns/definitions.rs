@@ -96,6 +96,7 @@ fn views_follow_their_tables() {
         ALTER TABLE u DROP c
         ALTER TABLE u DROP b !! 2BP01
         ALTER TABLE u ALTER z TYPE text !! 2BP01
+        ALTER TABLE u ALTER z TYPE bigint !! 2BP01
         DROP TABLE u !! 2BP01
         DROP TABLE v !! DROP VIEW
         INSERT INTO m VALUES (1) !! not a table

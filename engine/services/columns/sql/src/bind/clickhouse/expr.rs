@@ -176,14 +176,16 @@ impl<'a> Planner<'a> {
 
     /// Rejects alternatives that ClickHouse combines in a `Variant`, where a `Float32` is shown with fewer digits.
     pub(in crate::bind) fn check_alternatives(&self, values: &[Expr]) -> Result<()> {
+        // An `Int32` may stand for a wider type of ClickHouse, as the result of `length` does.
         let is_wide = |value: &Expr| {
-            value.value().is_none() && matches!(value.ty, Type::Int64 | Type::Decimal(..))
+            value.value().is_none()
+                && matches!(value.ty, Type::Int32 | Type::Int64 | Type::Decimal(..))
         };
         if self.follows_clickhouse()
             && values.iter().any(|value| value.ty == Type::Float32)
             && values.iter().any(is_wide)
         {
-            return self.reject("a choice between a Float32 and a 64-bit integer or a decimal");
+            return self.reject("a choice between a Float32 and a wide integer or a decimal");
         }
         Ok(())
     }
