@@ -204,9 +204,7 @@ impl<'a> Planner<'a> {
                 }
             }
             // ClickHouse ignores the types after a value that cannot be null.
-            ("coalesce" | "ifnull", [first, ..])
-                if first.ty == Type::Float32 && !first.nullable =>
-            {
+            ("coalesce" | "ifnull", [first, ..]) if first.ty.is_number() && !first.nullable => {
                 first.clone()
             }
             ("log" | "log10", [_, _]) => return Err(Error::unsupported("a logarithm with a base")),
