@@ -54,6 +54,9 @@ impl Monitor {
     // ---- Inputs, before the replica handles them ----
 
     pub fn receive(&mut self, now: Nanos, raft: &Raft, message: &Message) {
+        if is_catch_up(message) {
+            return;
+        }
         if let Some((peer, index)) = self.snapshots.receive(message)
             && let Some(leader) = &mut self.leader
         {
@@ -109,6 +112,9 @@ impl Monitor {
     // ---- Outputs ----
 
     pub fn send(&mut self, now: Nanos, raft: &Raft, to: NodeId, message: &Message) -> Checked {
+        if is_catch_up(message) {
+            return Ok(());
+        }
         let Message::Raft(message) = message else {
             self.snapshots.send(to, message);
             return Ok(());
@@ -169,6 +175,15 @@ impl Monitor {
             let message = format!("node {id} {}", violation.message);
             Violation::new(violation.property, message).at(id as u32 - 1)
         })
+    }
+}
+
+/// Returns whether a message is between replicas without a leader. The models ignore those, and the safety checks judge their effect.
+fn is_catch_up(message: &Message) -> bool {
+    match message {
+        Message::Raft(raft) => raft.term == 0 && !message.is_about_group(),
+        Message::SnapshotChunk { term, .. } => *term == 0,
+        Message::SnapshotReceived { .. } => false,
     }
 }
 

@@ -40,6 +40,9 @@ const BRANCHES: u64 = IO_ERRORS + (1 << 32);
 /// The frequency of such batches, relative to that of batches with one error on an unreliable disk.
 const BRANCH_RATE: f64 = 0.1;
 
+/// In one of this many seeds, replicas without a leader exchange committed entries, as those of a node's first group do.
+const CATCH_UP_EVERY: u64 = 3;
+
 impl<W: Workload> Cluster<W> {
     /// Starts a process on a machine that has none. It recovers, and joins the group once its device has finished
     /// reading.
@@ -246,6 +249,9 @@ impl<W: Workload> Cluster<W> {
         }
         if let Some(quiet) = self.setup.rest_after {
             replica.rest_after(mono, quiet);
+        }
+        if !is_old && self.setup.rest_after.is_none() && seed.is_multiple_of(CATCH_UP_EVERY) {
+            replica.enable_catch_up();
         }
         if self.setup.plan.spares > 0 && !self.setup.plan.upgrade {
             let peers = 1..=u64::from(self.setup.plan.nodes);

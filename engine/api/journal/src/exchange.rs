@@ -285,7 +285,7 @@ impl Journal {
     /// Fetches the writes of other nodes until this one has all that `nodes` nodes had, counting itself.
     ///
     /// # Errors
-    /// `read-timeout` if too few respond, or if they have committed writes that this node cannot get without a leader.
+    /// `read-timeout` if too few respond, or if this node does not get their committed writes in time.
     pub async fn synchronize(&self, nodes: usize) -> Result<(), Problem> {
         if nodes <= 1 {
             return Ok(());

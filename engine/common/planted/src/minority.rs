@@ -19,4 +19,6 @@ pub enum Mutant {
     ForeignBackupsDeleted,
     /// A recovery continues from the surviving member's revision.
     RecoveryRepeatsRevisions,
+    /// Only a leader sends committed entries, so members without one stay apart.
+    CommittedEntriesNotShared,
 }

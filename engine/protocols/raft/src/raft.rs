@@ -1,3 +1,4 @@
+mod catch_up;
 mod compaction;
 mod election;
 mod follower;
@@ -8,6 +9,7 @@ mod joining;
 mod outcome;
 mod propose;
 mod quiescence;
+mod validation;
 
 pub use joining::Waiting;
 
@@ -20,6 +22,7 @@ use crate::{
     reads::{Read, Reads},
 };
 use bytes::Bytes;
+use catch_up::{CatchUp, is_catch_up};
 use election::{Campaign, campaign_role};
 use holdfast_planted::planted;
 use joining::{Admission, DISMISSED, JoinResponse, Joining};
@@ -27,6 +30,7 @@ use quiescence::Quiescence;
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 use std::{collections::VecDeque, sync::Arc};
+use validation::is_well_formed;
 
 /// The role of a replica in its current term.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -140,6 +144,8 @@ pub struct Raft {
     admissions: Vec<Admission>,
     /// Quiescence state, if quiescence is enabled.
     quiescence: Option<Quiescence>,
+    /// Set if the replica catches up from its peers while it has no leader.
+    catch_up: Option<CatchUp>,
     pub(crate) term: Term,
     vote: Option<NodeId>,
     pub(crate) role: Role,
@@ -250,6 +256,7 @@ impl Raft {
             is_dismissed: false,
             admissions: Vec::new(),
             quiescence: None,
+            catch_up: None,
             term,
             vote,
             role: Role::Follower,
@@ -283,10 +290,10 @@ impl Raft {
 
     /// Handles a message from a peer. Stale, duplicate and malformed messages are ignored.
     pub fn handle_message(&mut self, now: Nanos, message: Message) {
-        if message.to == self.config.id
-            && message.from != self.config.id
-            && is_well_formed(&message)
-        {
+        let is_from_peer = message.to == self.config.id && message.from != self.config.id;
+        if is_from_peer && is_catch_up(&message) {
+            self.handle_catch_up(now, message);
+        } else if is_from_peer && is_well_formed(&message) {
             let (from, term) = (message.from, message.term);
             self.wake_for(now, &message);
             match message.body {
@@ -331,11 +338,17 @@ impl Raft {
         } else if self.joining.is_some() {
             self.query_peers(now);
         } else if now >= self.contact.saturating_add(self.randomized_timeout) {
-            match self.is_promotable() {
-                true => self.start_campaign(now, Campaign::Timeout),
+            if self.is_promotable() {
+                // After the first timeout, an election usually brings a leader.
+                let was_leaderless = self.leader.is_none();
+                self.start_campaign(now, Campaign::Timeout);
+                if was_leaderless {
+                    self.find_source();
+                }
+            } else {
                 // This node cannot campaign. Clear the leader so that requests are rejected, rather than forwarded to a
                 // dead node, until the voters elect a new one.
-                false => self.leader = None,
+                self.leader = None;
             }
         }
         self.finish();
@@ -744,34 +757,5 @@ impl Raft {
 
     pub(crate) fn push(&mut self, output: Output) {
         self.outputs.push_back(output);
-    }
-}
-
-/// Returns whether a message is well formed, so that a correct peer could have sent it.
-fn is_well_formed(message: &Message) -> bool {
-    // A node's term is zero before its first election.
-    let has_term =
-        message.term > 0 || matches!(message.body, Body::Ask { .. } | Body::Answer { .. });
-    if message.from == 0 || !has_term {
-        return false;
-    }
-    match &message.body {
-        Body::Append {
-            prev_index,
-            prev_term,
-            entries,
-            ..
-        } => {
-            let mut before = (*prev_index, *prev_term);
-            entries.iter().all(|entry| {
-                let follows = before.0.checked_add(1) == Some(entry.index)
-                    && entry.term >= before.1
-                    && entry.term <= message.term;
-                before = (entry.index, entry.term);
-                follows
-            })
-        }
-        Body::Snapshot { meta } => meta.index > 0 && meta.term <= message.term,
-        _ => true,
     }
 }

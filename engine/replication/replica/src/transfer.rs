@@ -154,9 +154,13 @@ impl Transfers {
         self.outgoing.remove(&to);
     }
 
-    /// Stops all transfers, because this node is no longer the leader.
-    pub fn end_all(&mut self) {
-        self.outgoing.clear();
+    pub fn is_sending_to(&self, to: NodeId) -> bool {
+        self.outgoing.contains_key(&to)
+    }
+
+    /// Stops the transfers to all peers that `is_wanted` rejects.
+    pub fn retain(&mut self, is_wanted: impl Fn(NodeId) -> bool) {
+        self.outgoing.retain(|to, _| is_wanted(*to));
     }
 
     /// Returns the first unacknowledged chunk of a transfer that has timed out. The transfer resumes from there.

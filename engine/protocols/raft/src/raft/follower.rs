@@ -99,7 +99,7 @@ impl Raft {
         prev_index: Index,
         prev_term: Term,
         commit: Index,
-        mut entries: Vec<Entry>,
+        entries: Vec<Entry>,
     ) {
         if let Some(index) = self.contradiction((prev_index, prev_term), &entries) {
             return self.push(Output::Event(Event::Contradiction { index }));
@@ -121,6 +121,22 @@ impl Raft {
             );
         }
         let last_new = prev_index + entries.len() as Index;
+        self.append_unknown(entries);
+        self.commit_to(commit.min(last_new));
+        let matched = if planted!(self.config.mutant, AcknowledgeLastIndex) {
+            self.log.last_index()
+        } else {
+            last_new
+        };
+        if planted!(self.config.mutant, AcknowledgeBeforeSync) {
+            self.send(from, Body::Appended { matched });
+        } else {
+            self.promise(from, Body::Appended { matched });
+        }
+    }
+
+    /// Appends the entries that the log lacks, and replaces any that conflict with them.
+    pub(super) fn append_unknown(&mut self, mut entries: Vec<Entry>) {
         let known = if planted!(self.config.mutant, TruncateWithoutConflict) {
             0
         } else {
@@ -138,17 +154,6 @@ impl Raft {
             }
             self.forget_persists_from(first.index);
             self.log.replace_from(entries);
-        }
-        self.commit_to(commit.min(last_new));
-        let matched = if planted!(self.config.mutant, AcknowledgeLastIndex) {
-            self.log.last_index()
-        } else {
-            last_new
-        };
-        if planted!(self.config.mutant, AcknowledgeBeforeSync) {
-            self.send(from, Body::Appended { matched });
-        } else {
-            self.promise(from, Body::Appended { matched });
         }
     }
 

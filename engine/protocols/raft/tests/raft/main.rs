@@ -2,6 +2,7 @@
 #![allow(clippy::disallowed_methods, reason = "a test reads its fixtures")]
 
 mod bytes;
+mod catch_up;
 mod cluster;
 mod eviction;
 mod facts;

@@ -1,3 +1,4 @@
+mod catch_up;
 mod compaction;
 mod group;
 mod output;
@@ -104,6 +105,8 @@ pub struct Replica<S> {
     /// An applied index that is not yet reported to Raft, so that Raft emits no more entries (backpressure).
     held: Option<Index>,
     transfers: Transfers,
+    /// The peers without a leader that have requested a snapshot, each with the time at which its request expires.
+    peer_transfers: BTreeMap<NodeId, Nanos>,
     outputs: VecDeque<Output<S>>,
     /// The applied control entries, each with the state after it.
     controls: VecDeque<(Index, Control, State<S>)>,
@@ -170,6 +173,7 @@ impl<S: StateMachine> Replica<S> {
             disk_backlog: 0,
             held: None,
             transfers,
+            peer_transfers: BTreeMap::new(),
             outputs: VecDeque::new(),
             controls: VecDeque::new(),
         };
@@ -254,9 +258,7 @@ impl<S: StateMachine> Replica<S> {
         while let Some((_, number)) = self.deadlines.pop_front_if(|(at, _)| *at <= now) {
             self.expire(now, number);
         }
-        if self.raft.role() != Role::Leader {
-            self.transfers.end_all();
-        }
+        self.end_unwanted_transfers(now);
         while let Some(retry) = self.transfers.due(now) {
             self.request_chunk(retry);
         }
@@ -287,9 +289,8 @@ impl<S: StateMachine> Replica<S> {
                 let is_wanted = self
                     .transfers
                     .was_read(to, &file, offset, bytes.len() as u64);
-                if is_wanted && self.raft.role() == Role::Leader {
-                    let message =
-                        Message::chunk(self.raft.id(), self.raft.term(), file, offset, bytes);
+                if is_wanted && let Some(term) = self.chunk_term(to) {
+                    let message = Message::chunk(self.raft.id(), term, file, offset, bytes);
                     self.outputs.push_back(Output::Send { to, message });
                     if let Some(chunk) = self.transfers.next_chunk(to) {
                         self.request_chunk(chunk);
@@ -645,6 +646,10 @@ impl<S: StateMachine> Replica<S> {
             return;
         }
         if matches!(message.body, Body::Snapshot { .. }) {
+            if message.term == 0 {
+                return self.send_snapshot_to_peer(now, to);
+            }
+            self.peer_transfers.remove(&to);
             match self.sendable() {
                 Some(file) => {
                     let chunk = self.transfers.begin(now, to, file);

@@ -238,25 +238,30 @@ impl<S: StateMachine> Replica<S> {
         offset: u64,
         bytes: Bytes,
     ) {
-        // Treat a chunk as a heartbeat from the leader, so that a long transfer does not trigger an election.
-        let heartbeat = holdfast_raft::Message {
-            from,
-            to: self.raft.id(),
-            term,
-            body: Body::Heartbeat {
-                commit: 0,
-                round: 0,
-            },
+        let is_from_source = if term == 0 {
+            self.raft.accepts_from_peer(from, file.meta.index)
+        } else {
+            // Treat a chunk as a heartbeat from the leader, so that a long transfer does not trigger an election.
+            let heartbeat = holdfast_raft::Message {
+                from,
+                to: self.raft.id(),
+                term,
+                body: Body::Heartbeat {
+                    commit: 0,
+                    round: 0,
+                },
+            };
+            self.raft.handle_message(now, heartbeat);
+            // Submit a new term to storage before the snapshot that was received in it.
+            self.drain_raft(now);
+            term == self.raft.term()
         };
-        self.raft.handle_message(now, heartbeat);
-        // Submit a new term to storage before the snapshot that was received in it.
-        self.drain_raft(now);
-        let wanted = term == self.raft.term()
+        let wanted = is_from_source
             && self.raft.role() != Role::Leader
             && file.meta.index > self.raft.commit()
             && file.bytes <= crate::snapshot::MAX_SNAPSHOT_BYTES;
         if !wanted {
-            if term == self.raft.term() && file.meta.index <= self.raft.commit() {
+            if is_from_source && file.meta.index <= self.raft.commit() {
                 let message = Message::SnapshotReceived {
                     from: self.raft.id(),
                     index: file.meta.index,

@@ -6,7 +6,8 @@ use crate::{
     disk_task::{Due, OnDisk, Work},
     storage::Stored,
 };
-use holdfast_raft::{Index, NodeId};
+use holdfast_planted::{minority::Mutant, planted};
+use holdfast_raft::{Body, Index, NodeId};
 
 impl<S: StateMachine> Driver<S> {
     /// Queues work for the disk state machine, if there is one.
@@ -127,7 +128,10 @@ impl<S: StateMachine> Driver<S> {
     }
 
     fn send(&mut self, to: NodeId, message: Message) {
-        if self.acks.is_redundant(&message) {
+        let is_catch_up = matches!(&message, Message::Raft(message) if message.term == 0 && matches!(message.body, Body::Heartbeat { .. }));
+        let is_withheld =
+            is_catch_up && planted!(self.port.link().node.planted(), CommittedEntriesNotShared);
+        if is_withheld || self.acks.is_redundant(&message) {
             return;
         }
         if self.may_send(to, &message) && !self.outboxes.send(to, message) {

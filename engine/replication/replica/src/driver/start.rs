@@ -166,6 +166,9 @@ impl<S: StateMachine> ReplicaHandle<S> {
         if let Some(beside) = &beside {
             replica.rest_after(now.as_nanos(), beside.rest_after.as_nanos() as u64);
             wake_on_cluster_change(&host, beside.cluster.clone(), arrival_send.clone());
+        } else {
+            // The services that accept writes without a quorum keep their state in the first group.
+            replica.enable_catch_up();
         }
         replica.ask_others_first(now.as_nanos(), others, has_begun);
         if let Some(observer) = &observer {

@@ -278,11 +278,12 @@ async fn handle_caller(mut stream: Stream, id: NodeId, own: &Met) -> io::Result<
     let counts = match first {
         // A new node has term zero.
         Message::Raft(message) if own.recovery.is_none() => message.term > 0,
-        Message::Raft(message) => matches!(
+        // Only a leader sends these with a term.
+        Message::Raft(message) if message.term > 0 => matches!(
             message.body,
             Body::Append { .. } | Body::Heartbeat { .. } | Body::Snapshot { .. }
         ),
-        Message::SnapshotChunk { .. } => true,
+        Message::SnapshotChunk { term, .. } => term > 0,
         _ => false,
     };
     Ok(counts.then_some(hello.from))
