@@ -61,6 +61,7 @@ impl Document {
             .iter()
             .any(|one| one.missing.iter().any(|id| self.has(*id)))
         {
+            self.retries += 1;
             let waiting = std::mem::take(&mut self.waiting);
             let mut all = Update::default();
             for one in &waiting {
@@ -122,6 +123,12 @@ impl Document {
     /// Returns the pending updates whose dependencies are missing. They must be stored with the document.
     pub fn waiting(&self) -> impl Iterator<Item = &[u8]> {
         self.waiting.iter().map(|one| &one.update[..])
+    }
+
+    /// Returns a number that grows whenever an update unblocks [waiting](Document::waiting) ones.
+    #[doc(hidden)]
+    pub fn retries(&self) -> u64 {
+        self.retries
     }
 
     /// Applies the parts whose dependencies are present, and buffers the rest.

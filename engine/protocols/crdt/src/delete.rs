@@ -1,7 +1,7 @@
 //! Deletion of units, and garbage collection of their metadata.
 
 use crate::{
-    document::Document,
+    document::{Document, RUN_BYTES},
     item::{Item, NONE, NOTHING, Unit},
     update::Kind,
 };
@@ -133,6 +133,7 @@ impl Document {
     pub(crate) fn append_collected(&mut self, first: Unit, length: u32) {
         self.inserted += u64::from(length);
         self.deleted += u64::from(length);
+        self.size_bound.bytes += RUN_BYTES;
         let client = &mut self.clients[first.client as usize];
         client.known += length;
         let last = client.last();

@@ -1,7 +1,8 @@
 use crate::{
     Mutant,
     apply::Waiting,
-    item::{Item, List, NONE, Type, Unit},
+    item::{Item, List, NONE, NOTHING, Type, Unit},
+    size::SizeBound,
     undo::Removed,
     units::Units,
     update::{Deletions, Id, Kind, StateVector, cut},
@@ -49,7 +50,10 @@ pub struct Document {
     pub(crate) garbage: usize,
     pub(crate) inserted: u64,
     pub(crate) deleted: u64,
+    pub(crate) size_bound: SizeBound,
     pub(crate) waiting: Vec<Waiting>,
+    /// The number of times that waiting updates were tried again.
+    pub(crate) retries: u64,
     /// The deletions to include in the update of the edit in progress.
     pub(crate) edit_deletions: Option<Deletions>,
     /// Copies of deleted content, recorded while an undoable edit is in progress.
@@ -79,7 +83,9 @@ impl Document {
             garbage: 0,
             inserted: 0,
             deleted: 0,
+            size_bound: SizeBound::default(),
             waiting: Vec::new(),
+            retries: 0,
             edit_deletions: None,
             removed: None,
             mutant: None,
@@ -200,6 +206,7 @@ impl Document {
             }
         }
         let new = self.items.insert(right) as u32;
+        self.size_bound.bytes += RUN_BYTES;
         self.clients[left.first.client as usize].insert(right.first.clock, new);
         if left.list == NONE {
             self.items[number as usize] = left;
@@ -241,6 +248,13 @@ impl Document {
     /// offset.
     pub(crate) fn put(&mut self, list: u32, left: u32, mut item: Item, bytes: &[u8]) {
         self.inserted += u64::from(item.length);
+        self.size_bound.bytes += RUN_BYTES + bytes.len();
+        if (item.origin, item.right_origin) == (NOTHING, NOTHING) {
+            // Such a run is encoded with the names of its list.
+            let list = &self.lists[list as usize];
+            let names = self.types[list.owner as usize].name.len();
+            self.size_bound.bytes += names + list.key.as_ref().map_or(0, |key| key.len());
+        }
         if item.is_deleted() {
             self.deleted += u64::from(item.length);
         }

@@ -7,4 +7,5 @@ mod json;
 mod malformed;
 mod nested;
 mod shared;
+mod updates;
 mod yjs;
