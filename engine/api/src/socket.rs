@@ -27,7 +27,13 @@ use tokio_tungstenite::{
     tungstenite::{
         Error as SocketError, Message,
         handshake::derive_accept_key,
-        protocol::{CloseFrame, Role, WebSocketConfig, frame::coding::CloseCode},
+        protocol::{
+            CloseFrame, Role, WebSocketConfig,
+            frame::{
+                FrameHeader,
+                coding::{CloseCode, Data, OpCode},
+            },
+        },
     },
 };
 
@@ -39,6 +45,8 @@ const MAX_DUPLEX_MESSAGE: usize = 33 << 20;
 const READ_BYTES: usize = 4096;
 /// The maximum number of bytes of incoming messages buffered during a send. The last message may exceed it.
 const MAX_BUFFERED_BYTES: usize = 1 << 20;
+/// The maximum size of a message that is copied into the write buffer, which never shrinks.
+const MAX_COPIED_BYTES: usize = 16 << 10;
 /// The overhead of a buffered message, in bytes.
 const MESSAGE_OVERHEAD: usize = 64;
 /// The time that a client is given to read the close frame.
@@ -289,12 +297,45 @@ impl Socket {
     /// # Errors
     /// [`Gone`] if the write times out or the client has disconnected.
     pub async fn send(&mut self, message: Bytes) -> Result<(), Gone> {
-        self.put(Message::binary(message)).await
+        self.send_with_prefix(&[], message).await
+    }
+
+    /// Sends `prefix` and `body` as one binary message. A large body is not copied, so many sockets can share it.
+    ///
+    /// # Errors
+    /// [`Gone`] if the write times out or the client has disconnected.
+    #[doc(hidden)]
+    pub async fn send_with_prefix(&mut self, prefix: &[u8], body: Bytes) -> Result<(), Gone> {
+        if body.len() <= MAX_COPIED_BYTES {
+            let message = if prefix.is_empty() {
+                body
+            } else {
+                [prefix, &body].concat().into()
+            };
+            return self.put(Message::binary(message)).await;
+        }
+
+        let header = FrameHeader {
+            opcode: OpCode::Data(Data::Binary),
+            ..FrameHeader::default()
+        };
+        let mut head = Vec::new();
+        let length = (prefix.len() + body.len()) as u64;
+        header.format(length, &mut head).map_err(|_| Gone)?;
+        head.extend(prefix);
+
+        // A pong may have been written in part.
+        self.flush_with(None).await?;
+        self.stream.get_mut().unbuffered.extend([head.into(), body]);
+        self.flush_with(None).await
     }
 
     async fn put(&mut self, message: Message) -> Result<(), Gone> {
+        self.flush_with(Some(message)).await
+    }
+
+    async fn flush_with(&mut self, mut message: Option<Message>) -> Result<(), Gone> {
         let (host, write_timeout) = (self.host.clone(), self.write_timeout);
-        let mut message = Some(message);
         let sending = poll_fn(|context| self.poll_put(context, &mut message));
         let sent = host.timeout(write_timeout, sending);
         sent.await.map_err(|_| Gone)?.map_err(|_| Gone)

@@ -1,12 +1,13 @@
 //! A WebSocket's connection, whose incoming messages count against the node's memory budget.
 
 use crate::budget::MessageMemory;
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use holdfast_host::{Host, Stream};
 use std::{
+    collections::VecDeque,
     io,
     pin::Pin,
-    task::{Context, Poll},
+    task::{Context, Poll, ready},
 };
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
@@ -21,6 +22,8 @@ pub(super) struct MeteredStream {
     bytes: usize,
     /// Beyond this value of `bytes`, reads fail with [`io::ErrorKind::FileTooLarge`].
     pub max_bytes: usize,
+    /// The rest of a frame that bypasses the WebSocket's write buffer. It precedes all later writes.
+    pub unbuffered: VecDeque<Bytes>,
 }
 
 impl MeteredStream {
@@ -30,6 +33,7 @@ impl MeteredStream {
             memory: MessageMemory::new(host, service, MEMORY_FACTOR),
             bytes: 0,
             max_bytes: usize::MAX,
+            unbuffered: VecDeque::new(),
         }
     }
 
@@ -37,6 +41,20 @@ impl MeteredStream {
     pub fn complete(&mut self, message: Bytes) -> Bytes {
         self.bytes = 0;
         self.memory.take().attach(message)
+    }
+
+    fn poll_unbuffered(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        while let Some(part) = self.unbuffered.front_mut() {
+            if part.is_empty() {
+                self.unbuffered.pop_front();
+                continue;
+            }
+            match ready!(Pin::new(&mut self.inner).poll_write(cx, part))? {
+                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+                written => part.advance(written),
+            }
+        }
+        Poll::Ready(Ok(()))
     }
 }
 
@@ -68,10 +86,12 @@ impl AsyncWrite for MeteredStream {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
+        ready!(self.poll_unbuffered(cx))?;
         Pin::new(&mut self.inner).poll_write(cx, bytes)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(self.poll_unbuffered(cx))?;
         Pin::new(&mut self.inner).poll_flush(cx)
     }
 
