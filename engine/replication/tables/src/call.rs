@@ -92,7 +92,11 @@ impl ServiceCall {
 /// Their services must be the same or [coupled](crate::Services::coupled). They share an index, so they must not use
 /// [`new_id`](crate::Change::new_id).
 #[derive(Debug, Default)]
-pub struct Batch(pub(crate) Vec<ServiceCall>);
+pub struct Batch(
+    pub(crate) Vec<ServiceCall>,
+    /// The latest data version that one of them needs.
+    pub(crate) u32,
+);
 
 impl Batch {
     /// The data version that introduced batches.
@@ -100,7 +104,7 @@ impl Batch {
 
     /// Appends a command.
     pub fn push<V: Service>(&mut self, caller: Caller, command: &V::Command) {
-        const { assert!(V::SINCE <= Batch::SINCE, "a batch checks no later version") };
+        self.1 = self.1.max(V::SINCE);
         self.0.push(ServiceCall::new::<V>(Some(caller), command));
     }
 }

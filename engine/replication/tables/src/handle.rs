@@ -192,11 +192,11 @@ impl TablesHandle {
 
     /// Replicates a batch and waits until this replica has applied it. Returns false if it had no effect; proposing its
     /// commands one by one then gives the reason.
-    pub async fn propose_batch(&self, Batch(calls): Batch) -> Result<bool, CallError> {
+    pub async fn propose_batch(&self, Batch(calls, version): Batch) -> Result<bool, CallError> {
         if calls.is_empty() {
             return Ok(true);
         }
-        self.require(Batch::SINCE).await?;
+        self.require(version.max(Batch::SINCE)).await?;
         let (_, reply) = self.call(&Call::Batch(calls)).await?;
         Ok(matches!(reply, Reply::Done(_)))
     }

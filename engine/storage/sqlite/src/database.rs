@@ -449,6 +449,8 @@ fn connect(name: &str, options: &Options) -> Result<Connection, Error> {
         ("journal_mode", "WAL".to_owned()),
         ("synchronous", "FULL".to_owned()),
         ("temp_store", "MEMORY".to_owned()),
+        // Otherwise free pages keep the content that a user has deleted.
+        ("secure_delete", "ON".to_owned()),
         ("foreign_keys", "ON".to_owned()),
         ("trusted_schema", "OFF".to_owned()),
         ("cell_size_check", "ON".to_owned()),
