@@ -274,18 +274,31 @@ impl Authenticator {
         }
 
         let key = parse(&credential)?;
+        let stored = self.find(key.id()).await?;
+        let stored = stored.ok_or_else(|| invalid("unknown API key"))?;
+        self.check_key(&key, &stored)?;
+        let (grants, expires) = (stored.grants.clone(), stored.expires);
+        Ok(Identity::of(key.id(), Access { grants, expires }))
+    }
+
+    /// Returns whether the API key with this id is known to be revoked.
+    ///
+    /// # Errors
+    /// 503 if a store is unavailable.
+    #[doc(hidden)]
+    pub async fn is_revoked(&self, id: KeyId) -> Result<bool, Problem> {
+        Ok(self.find(id).await?.is_some_and(|stored| stored.is_revoked))
+    }
+
+    async fn find(&self, id: KeyId) -> Result<Option<Arc<StoredKey>>, Problem> {
         for store in &self.stores {
-            let found = store
-                .find(key.id())
-                .await
-                .map_err(|error| Problem::new(ProblemKind::Unavailable, error.to_string()))?;
-            if let Some(stored) = found {
-                self.check_key(&key, &stored)?;
-                let (grants, expires) = (stored.grants.clone(), stored.expires);
-                return Ok(Identity::of(key.id(), Access { grants, expires }));
+            let unavailable =
+                |error: StoreError| Problem::new(ProblemKind::Unavailable, error.to_string());
+            if let Some(stored) = store.find(id).await.map_err(unavailable)? {
+                return Ok(Some(stored));
             }
         }
-        Err(invalid("unknown API key"))
+        Ok(None)
     }
 
     /// Invalidates a cached key after this node has changed it, so that the next request looks it up again.

@@ -478,7 +478,7 @@ impl Operation {
     pub(crate) fn needs_disk_space(&self) -> bool {
         // An operator must be able to act on a full disk. In the other areas, one operation can both add and delete data,
         // so their services check the budget themselves.
-        const EXEMPT: [&str; 5] = ["admin", "keys", "kv", "search", "columns"];
+        const EXEMPT: [&str; 6] = ["admin", "keys", "kv", "search", "columns", "documents"];
         self.effect == Effect::Change
             && self.method != Method::DELETE
             && self

@@ -1,7 +1,7 @@
 //! Proposes pending entries whenever there is a leader.
 
 use crate::{Entry, Journal, Merge, Merger, journal::Support};
-use holdfast_api::{Consistency, Problem, ProblemKind, budget::admit_write};
+use holdfast_api::{Consistency, Problem, ProblemKind, budget::Budgets};
 use holdfast_host::race::both;
 use holdfast_merge::{Batch, is_active};
 use holdfast_tables::CallError;
@@ -113,7 +113,11 @@ async fn propose<M: Merge>(
 ) -> Result<(), Problem> {
     let backend = &journal.0.backend;
     let bytes: usize = entries.iter().map(Entry::bytes).sum();
-    admit_write(&backend.host, M::SERVICE, bytes as u64).await?;
+    // The quota was checked when the writes were accepted. Holding them back would also hold back the deletes behind them.
+    if !entries.iter().all(M::only_deletes) {
+        let disk = &Budgets::of(&backend.host).disk;
+        disk.reserve(&backend.host, bytes as u64).await?;
+    }
 
     if support == Support::Missing {
         let waits = || Problem::new(ProblemKind::Unavailable, CallError::NotUpgraded.to_string());

@@ -18,6 +18,12 @@ pub trait Merge: Send + Sync + 'static {
     /// writes arrive in order, but those of different actors in any order.
     fn merge(change: &mut Change<'_>, entries: Vec<Entry>) -> Result<(), SqlError>;
 
+    /// Returns whether a write only frees space, so that it is committed even if a disk has reached its reserve.
+    #[doc(hidden)]
+    fn only_deletes(_entry: &Entry) -> bool {
+        false
+    }
+
     /// Commits entries with older commands, while some member may not support journals. Returns `None` if the entries must wait.
     fn commit_legacy<'a>(
         _backend: &'a Backend,

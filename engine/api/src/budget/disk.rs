@@ -76,6 +76,15 @@ impl DiskBudget {
         if let Some(detail) = self.exceeded_quota(quota) {
             return Err(Problem::new(ProblemKind::QuotaReached, detail));
         }
+        self.reserve(host, bytes).await
+    }
+
+    /// Like [`admit`](Self::admit), but ignores the quotas.
+    ///
+    /// # Errors
+    /// `overloaded` if this node or a member that the quorum needs has reached its reserve.
+    #[doc(hidden)]
+    pub async fn reserve(&self, host: &Host, bytes: u64) -> Result<(), Problem> {
         if let Some(member) = self.state().full_member {
             return Err(full(&format!("the disk of node {member}")));
         }

@@ -25,7 +25,7 @@ mod ledger_entries;
 pub(crate) mod models_runtimes;
 #[cfg(feature = "payouts")]
 pub(crate) mod payouts_ledger;
-#[cfg(any(feature = "invoices", feature = "payouts"))]
+#[cfg(any(feature = "documents", feature = "invoices", feature = "payouts"))]
 pub(crate) mod recovery_pause;
 #[cfg(all(feature = "models", feature = "search"))]
 pub(crate) mod search_models;

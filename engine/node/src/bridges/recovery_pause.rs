@@ -1,5 +1,5 @@
 //! Pauses the services that move money after `engine cluster recover`, before their workers start, and whenever there
-//! is evidence of lost writes.
+//! is evidence of lost writes. The documents' change feed restarts at the same times.
 
 use holdfast_api::launch::{LaunchError, Launcher, StartContext, Step};
 use holdfast_cluster::{
@@ -41,8 +41,14 @@ impl Launcher for RecoveryPause {
     }
 }
 
+#[cfg_attr(
+    not(any(feature = "invoices", feature = "payouts")),
+    expect(unused_variables, reason = "only those services need the time")
+)]
 fn pause<'a>(host: &'a Host, tables: &'a TablesHandle) -> BoxFuture<'a, Result<(), CallError>> {
     Box::pin(async move {
+        #[cfg(feature = "documents")]
+        holdfast_documents::restart_feed(tables).await?;
         #[cfg(feature = "invoices")]
         holdfast_invoices::pause_after_recovery(host, tables).await?;
         #[cfg(feature = "payouts")]

@@ -156,9 +156,11 @@ impl EngineConfig {
             Arc::new(self.etcd_jwt.clone()),
             #[cfg(feature = "ledger")]
             Arc::new(self.ledger.clone()),
-            #[cfg(any(feature = "invoices", feature = "payouts"))]
+            #[cfg(any(feature = "documents", feature = "invoices", feature = "payouts"))]
             Arc::new(recovery_pause::RecoveryPause {
                 is_needed: [
+                    #[cfg(feature = "documents")]
+                    true,
                     #[cfg(feature = "invoices")]
                     self.invoices.enabled,
                     #[cfg(feature = "payouts")]

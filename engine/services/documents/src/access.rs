@@ -1,25 +1,31 @@
 //! The permissions of WebSocket clients, and the short-lived tokens that grant one user access to one document.
 //!
 //! A token is `hfd_`, its claims, a dot and their HMAC-SHA256, in base64url. The key is in the tables, so every node can verify a
-//! token, and issue one, without a quorum.
+//! token, and issue one, without a quorum. A node rejects a token once it has applied its revocation, or that of its issuer.
 
 use crate::{
-    Rooms,
+    LifecycleMutant, Rooms,
     api::{READS, WRITES},
     extended::{Extended, ExtendedCommand},
+    lifecycle,
 };
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
 use holdfast_api::{
     Consistency, Problem, ProblemKind,
     auth::{Actor, Identity},
 };
+use holdfast_host::Execution;
+use holdfast_planted::planted;
 use holdfast_tables::CallError;
 use http::{HeaderMap, HeaderValue, header};
 use rand_chacha::rand_core::RngCore;
 use ring::hmac;
 use serde::{Deserialize, Serialize};
+use std::time::Duration;
 
 const PREFIX: &str = "hfd_";
+/// The time for which a node waits to learn of the latest revocations before it issues a token.
+const REVOCATION_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A client's access to one document.
 #[derive(Clone)]
@@ -36,6 +42,15 @@ pub(crate) struct Claims {
     pub may_write: bool,
     /// Nanoseconds since the epoch.
     pub expires_at: u64,
+}
+
+/// The claims that decide whether a token is revoked. They follow the others. Earlier releases ignore them, and omit them.
+#[derive(Default, Serialize, Deserialize)]
+struct Origin {
+    /// The id of the API key that requested the token.
+    issuer: Option<String>,
+    /// The latest revocation before the token. Unlike a time, it does not depend on the nodes' clocks.
+    last_revocation: i64,
 }
 
 /// Returns the author of a client's edits: the id of its API key.
@@ -90,10 +105,11 @@ async fn verify(rooms: &Rooms, token: &str, name: &str) -> Result<Access, Proble
     let is_signed = key(rooms)
         .await?
         .is_some_and(|key| hmac::verify(&key, &claims, &signature).is_ok());
-    let claims = postcard::from_bytes::<Claims>(&claims)
+    let claims = postcard::take_from_bytes::<Claims>(&claims)
         .ok()
         .filter(|_| is_signed);
-    let claims = claims.ok_or_else(|| invalid("the token's signature is not valid"))?;
+    let (claims, rest) = claims.ok_or_else(|| invalid("the token's signature is not valid"))?;
+    let origin: Origin = postcard::from_bytes(rest).unwrap_or_default();
 
     if claims.expires_at <= rooms.backend().host.unix_time().as_nanos() {
         return Err(invalid("the token has expired"));
@@ -104,14 +120,52 @@ async fn verify(rooms: &Rooms, token: &str, name: &str) -> Result<Access, Proble
             "the token is for another document",
         ));
     }
+    if is_revoked(rooms, &claims, origin).await? {
+        return Err(invalid(
+            "the token, or the API key that issued it, was revoked",
+        ));
+    }
     Ok(Access {
         may_write: claims.may_write,
         user: Some(claims.user),
     })
 }
 
+async fn is_revoked(rooms: &Rooms, claims: &Claims, origin: Origin) -> Result<bool, Problem> {
+    let backend = rooms.backend();
+    if let Some(issuer) = origin.issuer.and_then(|id| id.parse().ok())
+        && !planted!(rooms.planted(), LifecycleMutant::IssuerNotChecked)
+        && backend.authenticator.is_revoked(issuer).await?
+    {
+        return Ok(true);
+    }
+
+    let (name, user) = (claims.document.clone(), claims.user.clone());
+    let read = backend.read_tables_as(Execution::Inline, Consistency::Stale, move |reader| {
+        lifecycle::is_revoked(reader, &name, &user, origin.last_revocation)
+    });
+    read.await
+}
+
+/// Returns the latest revocation. If a node without a quorum misses one, its tokens count as issued before it.
+async fn last_revocation(rooms: &Rooms) -> Result<i64, Problem> {
+    let backend = rooms.backend();
+    let read = |consistency| backend.read_tables(consistency, lifecycle::last_revocation);
+    if rooms.journal().has_leader() {
+        let latest = read(Consistency::Linearizable);
+        if let Ok(Ok(number)) = backend.host.timeout(REVOCATION_TIMEOUT, latest).await {
+            return Ok(number);
+        }
+    }
+    read(Consistency::Stale).await
+}
+
 /// Signs a token. The cluster's first token needs a quorum, to create the key.
-pub(crate) async fn issue(rooms: &Rooms, claims: &Claims) -> Result<String, Problem> {
+pub(crate) async fn issue(
+    rooms: &Rooms,
+    issuer: Actor,
+    claims: &Claims,
+) -> Result<String, Problem> {
     let backend = rooms.backend();
     let key = loop {
         if let Some(key) = key(rooms).await? {
@@ -129,7 +183,11 @@ pub(crate) async fn issue(rooms: &Rooms, claims: &Claims) -> Result<String, Prob
         proposed.map_err(|error| backend.not_carried_out(error))?;
     };
 
-    let claims = postcard::to_stdvec(claims).expect("plain data encodes");
+    let origin = Origin {
+        issuer: (issuer != Actor::Anonymous).then(|| issuer.to_string()),
+        last_revocation: last_revocation(rooms).await?,
+    };
+    let claims = postcard::to_stdvec(&(claims, origin)).expect("plain data encodes");
     let signature = hmac::sign(&key, &claims);
     Ok(format!(
         "{PREFIX}{}.{}",

@@ -2,11 +2,13 @@
 
 mod exchange;
 mod history;
+mod tokens;
 mod versions;
 
 pub use crate::feed::{ChangedDocument, ChangesReply};
-pub use exchange::{Changes, ChangesRequest, Token, TokenReply, TokenRequest, Tree, TreeReply};
+pub use exchange::{Changes, ChangesRequest, Tree, TreeReply};
 pub use history::{History, HistoryEntry, HistoryReply, Restore};
+pub use tokens::{Revoke, RevokeRequest, Token, TokenReply, TokenRequest};
 pub use versions::{
     Compare, CompareReply, CompareRequest, Forget, Keep, Piece, Values, VersionInfo,
     VersionRequest, Versions, VersionsReply, VersionsRequest,
@@ -15,7 +17,9 @@ pub use versions::{
 use crate::{
     Change, Command, Documents, DocumentsError, Rooms, SERVICE_NAME, content,
     extended::Extended,
+    generation,
     journal::JournalWrites,
+    lifecycle::Lifecycle,
     load::{AS_VALUES, DECODED, Loaded, Wanted},
     session,
     store::{self, Listed},
@@ -32,7 +36,7 @@ use holdfast_api::{
     time, typed, typed_paths, wants_socket,
 };
 use holdfast_journal::{Merge, Merger, Quorum};
-use holdfast_tables::{Reader, Service as _};
+use holdfast_tables::{CallError, Reader, Service as _};
 use http::{Method, Response};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -56,7 +60,7 @@ const TYPED: &[Path] = typed_paths!("documents":
     Compare;
     History, Restore;
     Tree;
-    Token;
+    Token, Revoke;
     Changes;
 );
 
@@ -70,15 +74,18 @@ const DEFINITION: Service = Service {
             .with(Documents)
             .with(Merger::<JournalWrites>::new(planted.get()))
             .with(Extended)
+            .with(Lifecycle)
             .coupled(&[
                 SERVICE_NAME,
                 JournalWrites::SCHEMA.name,
                 Extended::SCHEMA.name,
+                Lifecycle::SCHEMA.name,
             ])
     }),
     begin: Some(|node| {
         let rooms = Rooms::new(node.backend.clone(), node.gossip);
         rooms.plant(node.planted.get());
+        rooms.plant_in_lifecycle(node.planted.get());
         node.parts.insert(rooms);
     }),
     page: Some(include_str!("console.js")),
@@ -156,7 +163,7 @@ operations! {
             Reply::nothing("The changes are stored."),
         )
         .with_body::<Self>("The changes.")
-        .refusing(&[COMMAND, READ])
+        .refusing(&[&[P::QuotaReached], COMMAND, READ])
         .taking(&[Parameter::IDEMPOTENCY_KEY, Quorum::PARAMETER])
         .by(|call| {
             let handler = |ctx, request, quorum| Box::pin(edit(ctx, request, quorum)) as _;
@@ -317,7 +324,8 @@ async fn edit(ctx: RequestContext<'_>, request: EditRequest, quorum: Quorum) -> 
     if request.changes.is_empty() {
         return Err(Problem::bad_request("changes: must not be empty"));
     }
-    let changes = move |edit: &mut holdfast_crdt::Edit<'_>| {
+    let only_remove = request.changes.iter().all(Change::only_removes);
+    let make = move |edit: &mut holdfast_crdt::Edit<'_>| {
         request
             .changes
             .iter()
@@ -328,7 +336,11 @@ async fn edit(ctx: RequestContext<'_>, request: EditRequest, quorum: Quorum) -> 
                     .map_err(|error| Problem::bad_request(format!("changes[{index}]: {error}")))
             })
     };
-    let is_replayed = crate::edit::edit(&ctx, &request.name, quorum, Box::new(changes)).await?;
+    let changes = crate::edit::Changes {
+        make: Box::new(make),
+        only_remove,
+    };
+    let is_replayed = crate::edit::edit(&ctx, &request.name, quorum, changes).await?;
     Ok(Answer::from(()).replayed(is_replayed))
 }
 
@@ -341,12 +353,19 @@ pub struct DeleteRequest {
 }
 
 async fn delete(
-    asked: RequestContext<'_>,
+    ctx: RequestContext<'_>,
     DeleteRequest { name }: DeleteRequest,
 ) -> HandlerResult<()> {
-    let carried = asked
-        .propose::<Documents>(&Command::Delete { name })
-        .await?;
+    match generation::enable(Rooms::of(ctx.parts)).await {
+        // Deletes also work during an upgrade, by the rules of the earlier release.
+        Ok(()) | Err(CallError::NotUpgraded) => {}
+        // The delete itself has not been proposed, whatever became of that command.
+        Err(error) => {
+            let detail = ctx.backend.not_carried_out(error).detail;
+            return Err(Problem::new(P::Unavailable, detail));
+        }
+    }
+    let carried = ctx.propose::<Documents>(&Command::Delete { name }).await?;
     carried.outcome.map_err(to_problem)?;
     Ok(Answer::from(()).replayed(carried.replayed))
 }

@@ -180,6 +180,17 @@ fn depth(value: &Any) -> usize {
 }
 
 impl Change {
+    /// Returns whether the change only removes content.
+    pub(crate) fn only_removes(&self) -> bool {
+        matches!(
+            self,
+            Change::Delete { .. }
+                | Change::Unset { .. }
+                | Change::Remove { .. }
+                | Change::Prune { .. }
+        )
+    }
+
     /// Returns the values that this change stores in Yjs' binary encoding.
     fn values(&self) -> &[Value] {
         match self {

@@ -9,12 +9,13 @@ use crate::{
     cache::View,
     edit::{Changes, MAX_CLOCK, apply, new_author},
     extended::{Extended, ExtendedCommand},
+    lifecycle::{Lifecycle, LifecycleCommand},
     load::refresh,
+    replica::Replica,
 };
 use holdfast_api::{Problem, ProblemKind};
-use holdfast_crdt::Document;
 use holdfast_host::{Moment, contained, race::yield_now};
-use holdfast_tables::{Batch, Caller};
+use holdfast_tables::{Batch, Caller, Service};
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::{Mutex, MutexGuard, atomic::Ordering},
@@ -94,6 +95,7 @@ pub(crate) async fn submit(
             rooms: rooms.clone(),
             name: name.to_owned(),
             edits: VecDeque::new(),
+            generation: None,
             is_finished: false,
         };
         rooms.backend().host.spawn("document", committer.run());
@@ -108,6 +110,8 @@ struct Committer {
     rooms: Rooms,
     name: String,
     edits: VecDeque<Queued>,
+    /// The generation of the staged edits, if all members understand commands that name one.
+    generation: Option<i64>,
     is_finished: bool,
 }
 
@@ -125,7 +129,9 @@ impl Committer {
             }
 
             let mut cached = lease.take().expect("it was loaded");
-            let mut staged = self.stage(&mut cached.replica.document).await;
+            let generation = cached.replica.tombstone.generation;
+            self.generation = self.supports_generations().await.then_some(generation);
+            let mut staged = self.stage(&mut cached.replica).await;
             let outcome = match &mut staged[..] {
                 [only] => self.propose_one(only).await,
                 several => self.propose_batch(several).await,
@@ -155,7 +161,13 @@ impl Committer {
     }
 
     /// Makes the edits of the next proposal.
-    async fn stage(&mut self, document: &mut Document) -> Vec<Staged> {
+    async fn stage(&mut self, replica: &mut Replica) -> Vec<Staged> {
+        // The ids of new units must differ from those in the copies of a deleted generation.
+        if replica.tombstone.units.get(self.author()) > 0 {
+            self.replace_author();
+        }
+
+        let document = &mut replica.document;
         let is_batch = self.edits.len() > 1 && !self.edits[0].is_retry && self.supports_batches();
         let mut staged = Vec::new();
         let mut bytes = 0;
@@ -185,6 +197,13 @@ impl Committer {
         staged
     }
 
+    /// Returns whether the cluster has recorded a data version with generations. No other member is queried.
+    async fn supports_generations(&self) -> bool {
+        let tables = &self.rooms.backend().tables;
+        tables.is_supported(Lifecycle::SINCE)
+            || (tables.required_version().await).is_ok_and(|version| version >= Lifecycle::SINCE)
+    }
+
     /// Returns whether all members are known to support batches. A member may be down, so no edit waits to find out.
     fn supports_batches(&self) -> bool {
         let backend = self.rooms.backend();
@@ -209,9 +228,15 @@ impl Committer {
     fn command(&self, staged: &mut Staged) -> Option<EditCommand> {
         let update = staged.update.as_mut().ok()?.take()?;
         let name = self.name.clone();
-        Some(match staged.edit.user.clone() {
-            Some(user) => EditCommand::OfUser(ExtendedCommand::Edit { name, update, user }),
-            None => EditCommand::Anonymous(Command::Append {
+        Some(match (self.generation, staged.edit.user.clone()) {
+            (Some(generation), user) => EditCommand::OfGeneration(LifecycleCommand::Edit {
+                name,
+                generation,
+                update,
+                user,
+            }),
+            (None, Some(user)) => EditCommand::OfUser(ExtendedCommand::Edit { name, update, user }),
+            (None, None) => EditCommand::Anonymous(Command::Append {
                 name,
                 updates: vec![update],
             }),
@@ -222,6 +247,9 @@ impl Committer {
         let backend = self.rooms.backend();
         let caller = staged.edit.caller.clone();
         let proposed = match self.command(staged) {
+            Some(EditCommand::OfGeneration(command)) => {
+                backend.propose_to::<Lifecycle>(caller, &command).await?
+            }
             Some(EditCommand::OfUser(command)) => {
                 backend.propose_to::<Extended>(caller, &command).await?
             }
@@ -233,7 +261,7 @@ impl Committer {
         match proposed.outcome {
             Ok(_) if proposed.replayed => Ok(Outcome::Replayed),
             Ok(_) => Ok(Outcome::Applied),
-            // The author id had written to the deleted document.
+            // The document was deleted after it was read.
             Err(DocumentsError::Deleted) => Ok(Outcome::Retry),
             Err(error) => Err(to_problem(error)),
         }
@@ -245,6 +273,9 @@ impl Committer {
         for one in staged {
             let caller = one.edit.caller.clone();
             match self.command(one) {
+                Some(EditCommand::OfGeneration(command)) => {
+                    batch.push::<Lifecycle>(caller, &command)
+                }
                 Some(EditCommand::OfUser(command)) => batch.push::<Extended>(caller, &command),
                 Some(EditCommand::Anonymous(command)) => batch.push::<Documents>(caller, &command),
                 None => {}
@@ -304,7 +335,9 @@ impl Drop for Committer {
     }
 }
 
+/// The last two are for clusters in which a member may be older than data version 29.
 enum EditCommand {
+    OfGeneration(LifecycleCommand),
     OfUser(ExtendedCommand),
     Anonymous(Command),
 }

@@ -58,13 +58,15 @@ impl Task for Consumer {
                 Sink::Webhook { .. } => "webhook".to_owned(),
                 Sink::Search { index, .. } => format!("search/{index}"),
             };
-            let name = consumer.clone();
+            let (name, offset) = (consumer.clone(), feed::offset(&self.rooms));
             let read = backend.read_tables(Consistency::Stale, move |reader| {
                 let sql = "SELECT number FROM document_cursors WHERE consumer = ?1";
                 let after = reader.first(sql, [name], |row| row.get(0))?.unwrap_or(0);
-                Ok((after, feed::read(reader, after)?, store::last(reader)?))
+                let offset = offset(reader)?;
+                let page = feed::read(reader, offset, after)?;
+                Ok((offset, after, page, store::last(reader)?))
             });
-            let (after, page, last) = read.await.map_err(detail)?;
+            let (offset, after, page, last) = read.await.map_err(detail)?;
             if page.changes.is_empty() {
                 return Ok(Next::Idle);
             }
@@ -72,8 +74,8 @@ impl Task for Consumer {
                 return Err(CallError::NotUpgraded.into());
             }
 
-            self.process(after, &page).await?;
-            let number = page.position as i64;
+            self.process(offset + after.cast_unsigned(), &page).await?;
+            let number = (page.position - offset).cast_signed();
             backend
                 .tables
                 .propose::<Extended>(None, &ExtendedCommand::Advance { consumer, number })
@@ -88,7 +90,7 @@ fn detail(problem: Problem) -> String {
 }
 
 impl Consumer {
-    async fn process(&self, after: i64, page: &ChangesReply) -> Result<(), TaskError> {
+    async fn process(&self, after: u64, page: &ChangesReply) -> Result<(), TaskError> {
         let backend = self.rooms.backend();
         match &self.sink {
             Sink::Versions { max_versions } => {

@@ -1,17 +1,18 @@
 //! Edits that arrive as requests.
 
 use crate::{
-    DocumentsError, Rooms,
+    DocumentsError, Rooms, SERVICE_NAME,
     access::user_of,
     api::to_problem,
     cache::View,
     command::{MAX_DOCUMENT_BYTES, MAX_UPDATE_BYTES, check_name},
     commit::submit,
+    generation::{self, is_earlier_state},
     load::{DECODED, current, stored_size},
     room::Event,
 };
-use holdfast_api::{Consistency, Problem, RequestContext};
-use holdfast_crdt::{Document, Edit, authors};
+use holdfast_api::{Consistency, Problem, RequestContext, budget::admit_write};
+use holdfast_crdt::{Document, Edit, Extent};
 use holdfast_host::Host;
 use holdfast_journal::Quorum;
 use rand_chacha::rand_core::RngCore;
@@ -19,8 +20,23 @@ use rand_chacha::rand_core::RngCore;
 /// An author id is replaced beyond this clock value, so that no change overflows the clock's 32 bits.
 pub(crate) const MAX_CLOCK: u32 = u32::MAX / 2;
 
-/// Makes a request's changes.
-pub(crate) type Changes = Box<dyn Fn(&mut Edit<'_>) -> Result<(), Problem> + Send + Sync>;
+/// A request's changes.
+pub(crate) struct Changes {
+    pub make: Box<MakeChanges>,
+    /// Whether they only remove content. They are then accepted at any limit, although a removal from a set or a tree is
+    /// recorded in a small entry.
+    pub only_remove: bool,
+}
+
+type MakeChanges = dyn Fn(&mut Edit<'_>) -> Result<(), Problem> + Send + Sync;
+
+/// Whether an import may bring back the content of a deleted document.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Undelete {
+    /// Only if the document does not exist, and the update is an earlier state of it.
+    EarlierState,
+    Always,
+}
 
 /// Generates a new random author id.
 pub(crate) fn new_author(host: &Host) -> u64 {
@@ -35,6 +51,10 @@ pub(crate) async fn edit(
     changes: Changes,
 ) -> Result<bool, Problem> {
     check_name(name).map_err(to_problem)?;
+    if !changes.only_remove {
+        // The request's memory is at least the size of its body.
+        admit_write(&ctx.backend.host, SERVICE_NAME, ctx.memory().bytes()).await?;
+    }
     let has_key = ctx
         .caller()
         .is_some_and(|caller| caller.idempotency.is_some());
@@ -54,14 +74,13 @@ pub(crate) fn apply(
 ) -> Result<Option<Vec<u8>>, Problem> {
     let size = document.size();
     let mut edit = document.edit(author);
-    changes(&mut edit)?;
+    (changes.make)(&mut edit)?;
     let Some(update) = edit.finish() else {
         return Ok(None);
     };
 
-    // A pure deletion frees space, so it is always allowed.
-    let inserts = authors(&update).is_ok_and(|authors| !authors.is_empty());
-    if inserts && size + update.len() > MAX_DOCUMENT_BYTES {
+    let has_grown = !changes.only_remove && document.size() > size;
+    if has_grown && document.encodes_to_more_than(MAX_DOCUMENT_BYTES) {
         return Err(to_problem(DocumentsError::TooLarge));
     }
     if update.len() > MAX_UPDATE_BYTES {
@@ -139,15 +158,33 @@ pub(crate) async fn import(
     name: &str,
     quorum: Quorum,
     update: &[u8],
+    undelete: Undelete,
 ) -> Result<(), Problem> {
     check_name(name).map_err(to_problem)?;
     let rooms = Rooms::of(ctx.parts);
     let size = prepare(ctx, name, quorum).await?;
     ctx.reserve(update.len() as u64 * DECODED).await?;
+    let extent = Extent::of(update)
+        .map_err(|error| to_problem(DocumentsError::Malformed(error.to_string())))?;
+    if extent.inserts {
+        admit_write(&ctx.backend.host, SERVICE_NAME, update.len() as u64).await?;
+    }
     let mut lease = current(ctx, name, View::Local, size * DECODED).await?;
     let replica = &mut lease.as_mut().expect("it was loaded").replica;
 
-    if replica.check(rooms.journal(), update).await? {
+    if replica.is_deleted_copy(&extent.units) {
+        let is_earlier_state = !replica.exists() && is_earlier_state(&replica.tombstone, &extent);
+        if !is_earlier_state && undelete != Undelete::Always {
+            return Err(Problem::bad_request(
+                "the document was deleted, and this update comes from a copy of it: start again with a new local copy, or \
+                 import a whole copy with undelete=true",
+            ));
+        }
+        // The rule of earlier releases would drop the update when it is merged.
+        let enabled = generation::enable(rooms).await;
+        enabled.map_err(|error| ctx.backend.not_carried_out(error))?;
+    }
+    if replica.check(rooms, update, &extent).await? {
         let accepted = replica.accept(rooms.journal(), update, user_of(&ctx.identity).as_deref());
         lease.take_if(|cached| cached.replica.has_diverged);
         accepted?;

@@ -3,9 +3,9 @@
 use crate::{
     Command, Documents, SERVICE_NAME,
     merge::{self, Write},
-    store::Grave,
 };
 use holdfast_api::{Backend, Problem};
+use holdfast_crdt::authors;
 use holdfast_host::BoxFuture;
 use holdfast_journal::{Entry, Merge};
 use holdfast_tables::{Change, Schema, SqlError};
@@ -21,6 +21,10 @@ impl Merge for JournalWrites {
         merge::merge(change, entries)
     }
 
+    fn only_deletes(entry: &Entry) -> bool {
+        Write::of(entry).is_some_and(|write| authors(write.update).is_ok_and(|all| all.is_empty()))
+    }
+
     fn commit_legacy<'a>(
         backend: &'a Backend,
         entries: &'a [Entry],
@@ -28,7 +32,7 @@ impl Merge for JournalWrites {
         Some(Box::pin(async move {
             let mut by_name: BTreeMap<&str, Vec<Vec<u8>>> = BTreeMap::new();
             for entry in entries {
-                let write = Write::if_live(entry, &Grave::default());
+                let write = Write::of(entry);
                 by_name
                     .entry(&entry.key)
                     .or_default()

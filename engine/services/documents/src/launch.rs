@@ -3,6 +3,7 @@
 use crate::{
     DocumentsSection, Rooms, SearchIndex,
     consumers::{Consumer, Sink},
+    generation,
     journal::JournalWrites,
 };
 use holdfast_api::{
@@ -49,10 +50,9 @@ impl Launcher for DocumentsSection {
         Box::pin(async move {
             let sinks = self.sinks(context)?;
             let rooms = Rooms::of(&context.dispatcher.parts).clone();
-            rooms
-                .cache()
-                .fit(context.setup.capacity.memory_bytes.unwrap_or(u64::MAX));
+            rooms.fit(context.setup.capacity.memory_bytes.unwrap_or(u64::MAX));
             rooms.journal().start::<JournalWrites>(context).await;
+            context.spawn("documents", generation::enable_when_used(rooms.clone()));
             context.services.push(Arc::new(rooms.clone()));
             context.add_part(SocketAuthentication(vec!["documentsList", "documentsGet"]));
 

@@ -15,6 +15,7 @@ mod consumers;
 pub mod content;
 mod edit;
 mod feed;
+mod generation;
 mod journal;
 mod launch;
 mod load;
@@ -26,14 +27,21 @@ mod room;
 mod rooms;
 mod section;
 mod session;
+mod sync_reply;
 
 pub use change::Change;
 pub use command::{Command, DocumentsError, Outcome};
 pub use compat::*;
 pub use consumers::SearchIndex;
+#[doc(hidden)]
+pub use feed::restart_feed;
+#[doc(hidden)]
+pub use mutant::LifecycleMutant;
 pub use mutant::Mutant;
 pub use rooms::Rooms;
 pub use section::{DocumentsSection, Secret};
 pub use service::Documents;
 
-use holdfast_documents_state::{SERVICE_NAME, command, extended, merge, service, store, versions};
+use holdfast_documents_state::{
+    SERVICE_NAME, command, extended, lifecycle, merge, service, store, versions,
+};

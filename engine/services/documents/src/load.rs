@@ -5,7 +5,8 @@ use crate::{
     api::to_problem,
     cache::{Cached, Lease, View},
     replica::Replica,
-    store, versions,
+    store::{self, Encoded},
+    versions,
 };
 use holdfast_api::{Consistency, Problem, RequestContext};
 use holdfast_crdt::Document;
@@ -66,19 +67,28 @@ impl Wanted {
             return Ok(Loaded::Current(lease));
         };
 
-        let key = (name.clone(), version.clone());
-        let size = ctx.backend.read_tables(consistency, move |reader| {
-            versions::size(reader, &key.0, &key.1)
-        });
-        ctx.reserve(size.await? as u64 * factor).await?;
-        let read = ctx.backend.read_tables(Consistency::Stale, move |reader| {
-            versions::read(reader, &name, &version)
-        });
-        let encoded = read
-            .await?
-            .ok_or_else(|| to_problem(DocumentsError::NoVersion))?;
+        let encoded = self::version(ctx, (name, version), consistency, factor).await?;
         Ok(Loaded::Version(encoded.decode()))
     }
+}
+
+/// Reads a version, and reserves `factor` times its size.
+pub(crate) async fn version(
+    ctx: &RequestContext<'_>,
+    (name, version): (String, String),
+    consistency: Consistency,
+    factor: u64,
+) -> Result<Encoded, Problem> {
+    let key = (name.clone(), version.clone());
+    let size = ctx.backend.read_tables(consistency, move |reader| {
+        versions::size(reader, &key.0, &key.1)
+    });
+    ctx.reserve(size.await? as u64 * factor).await?;
+    let read = ctx.backend.read_tables(Consistency::Stale, move |reader| {
+        versions::read(reader, &name, &version)
+    });
+    read.await?
+        .ok_or_else(|| to_problem(DocumentsError::NoVersion))
 }
 
 /// Returns a document's stored size. Afterwards this node's tables satisfy `consistency`.
@@ -123,11 +133,11 @@ pub(crate) async fn refresh(
         replica: Replica::new(name),
         author: None,
     });
-    let deletion = cached.replica.grave.number;
+    let generation = cached.replica.tombstone.generation;
     let journal = (view == View::Local).then(|| rooms.journal());
     // The author may have written to a document that has been deleted since.
     let author = cached.author.take();
     cached.replica.catch_up(rooms.backend(), journal).await?;
-    cached.author = author.filter(|_| cached.replica.grave.number == deletion);
+    cached.author = author.filter(|_| cached.replica.tombstone.generation == generation);
     Ok(())
 }

@@ -1,6 +1,9 @@
 //! A client in a room: its outgoing queue, and the acknowledgements that it waits for.
 
-use crate::{access::Access, protocol::Close};
+use crate::{
+    access::Access,
+    protocol::{Close, Parts},
+};
 use bytes::Bytes;
 use holdfast_crdt::StateVector;
 use holdfast_journal::Progress;
@@ -34,7 +37,7 @@ pub(crate) enum Durability {
 }
 
 pub(crate) enum Outgoing {
-    Message(Bytes),
+    Message(Parts),
     /// The room has dropped the member with this id.
     Close(u64, Close),
 }
@@ -59,20 +62,19 @@ impl Queue {
     }
 
     /// Queues a message. Once one does not fit, no later one is queued.
-    pub fn push(&self, message: Bytes) {
+    pub fn push(&self, message: Parts) {
         if self.has_overflowed() {
             return;
         }
         self.bytes
-            .fetch_add(message.len() + MESSAGE_OVERHEAD, Ordering::Relaxed);
+            .fetch_add(queued_bytes(&message), Ordering::Relaxed);
         // A socket that has closed leaves its rooms.
         let _ = self.sender.send(Outgoing::Message(message));
     }
 
     /// Accounts for a message that has left the queue. Returns false if messages may have been dropped.
-    pub fn pop(&self, message: &Bytes) -> bool {
-        let release =
-            |bytes| (bytes <= MAX_QUEUED_BYTES).then(|| bytes - message.len() - MESSAGE_OVERHEAD);
+    pub fn pop(&self, message: &Parts) -> bool {
+        let release = |bytes| (bytes <= MAX_QUEUED_BYTES).then(|| bytes - queued_bytes(message));
         self.bytes
             .fetch_update(Ordering::Relaxed, Ordering::Relaxed, release)
             .is_ok()
@@ -81,6 +83,10 @@ impl Queue {
     fn has_overflowed(&self) -> bool {
         self.bytes.load(Ordering::Relaxed) > MAX_QUEUED_BYTES
     }
+}
+
+fn queued_bytes(message: &Parts) -> usize {
+    message.head.len() + message.body.len() + MESSAGE_OVERHEAD
 }
 
 pub(crate) struct Member {
@@ -96,6 +102,8 @@ pub(crate) struct Member {
     /// The client's state vector, from its first sync step until it has sent the edits that it made offline.
     unsent: Option<StateVector>,
     has_synced: bool,
+    /// Whether the client has sent its first sync step.
+    pub has_requested_sync: bool,
     /// Messages to send once the journal has reached their positions.
     acknowledgements: VecDeque<(u64, Bytes)>,
 }
@@ -122,16 +130,18 @@ impl Member {
             has_rejected_edits: false,
             unsent: None,
             has_synced: false,
+            has_requested_sync: false,
             acknowledgements: VecDeque::new(),
         }
     }
 
-    pub fn send(&self, message: &Bytes) {
-        self.queue.push(if self.prefix.is_empty() {
-            message.clone()
+    pub fn send(&self, mut message: Parts) {
+        message.head = if message.head.is_empty() {
+            self.prefix.clone()
         } else {
-            [&self.prefix[..], message].concat().into()
-        });
+            [&self.prefix[..], &message.head].concat().into()
+        };
+        self.queue.push(message);
     }
 
     pub fn close(&self, close: Close) {
@@ -142,6 +152,7 @@ impl Member {
     /// Holds back acknowledgements until [`end_sync_if`](Member::end_sync_if). y-sweet's client asks whether its edits are saved
     /// before it has sent those that it made offline. Hocuspocus' client counts that upload itself.
     pub fn begin_sync(&mut self, known: StateVector) {
+        self.has_requested_sync = true;
         if self.dialect == Dialect::Basic && !self.has_synced {
             self.unsent = Some(known);
         }
@@ -185,7 +196,7 @@ impl Member {
                 .acknowledgements
                 .pop_front_if(|(position, _)| *position <= reached)
         {
-            self.send(&message);
+            self.send(message.into());
         }
     }
 }

@@ -4,3 +4,16 @@ pub enum Mutant {
     /// A lagging node's rooms miss updates that were merged in the meantime.
     MergedNotTold,
 }
+
+/// A planted bug in the handling of deletes, restores and revocations.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LifecycleMutant {
+    /// Each edit of a deleted generation is judged alone, so some are merged and others dropped.
+    EditsMergedSingly,
+    /// Only an update's own units show that it comes from a deleted document, and not those of its client's copy.
+    CopyNotChecked,
+    /// Positions of the change feed stay valid across a restore.
+    FeedIgnoresRestore,
+    /// A token outlives the API key that issued it.
+    IssuerNotChecked,
+}

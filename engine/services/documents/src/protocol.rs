@@ -52,6 +52,20 @@ impl Close {
     }
 }
 
+/// A message in two parts, of which the second may be shared.
+#[derive(Clone)]
+pub struct Parts {
+    pub head: Bytes,
+    pub body: Bytes,
+}
+
+impl From<Bytes> for Parts {
+    fn from(body: Bytes) -> Parts {
+        let head = Bytes::new();
+        Parts { head, body }
+    }
+}
+
 /// Encodes a message: type numbers, then a length-prefixed body.
 pub fn message(kind: &[u64], body: &[u8]) -> Bytes {
     let mut out = Vec::new();

@@ -1,21 +1,25 @@
 //! A document in memory that follows the tables, and optionally the journal.
 
 use crate::{
-    DocumentsError, SERVICE_NAME,
+    DocumentsError, Rooms, SERVICE_NAME,
     api::to_problem,
     command::{MAX_DOCUMENT_BYTES, MAX_UPDATE_BYTES},
+    generation::is_deleted_copy,
     merge::Write,
-    store::{self, Encoded, Grave},
+    store::{self, Encoded, Tombstone},
 };
-use holdfast_api::{Backend, Consistency, Problem};
-use holdfast_crdt::{ApplyError, Document};
+use holdfast_api::{
+    Backend, Consistency, Problem, ProblemKind,
+    budget::{Budgets, SHARED_TABLES},
+};
+use holdfast_crdt::{ApplyError, Document, Extent, StateVector};
 use holdfast_host::Execution;
 use holdfast_journal::{Journal, Ticket, merged};
 
 pub(crate) struct Replica {
     pub name: String,
     pub document: Document,
-    pub grave: Grave,
+    pub tombstone: Tombstone,
     /// Whether the document exists in the tables.
     pub is_stored: bool,
     /// Whether the document has changes that will never be stored, so that it must be discarded.
@@ -54,7 +58,7 @@ impl Replica {
         Replica {
             name: name.to_owned(),
             document: Document::default(),
-            grave: Grave::default(),
+            tombstone: Tombstone::default(),
             is_stored: false,
             has_diverged: false,
             number: -1,
@@ -96,15 +100,15 @@ impl Replica {
                     }
                 }
                 let stored = store::read_after(reader, &name, after)?;
-                let (grave, last) = (store::grave(reader, &name)?, store::last(reader)?);
-                Ok(Some((grave, stored, last, unmerged)))
+                let (tombstone, last) = (store::tombstone(reader, &name)?, store::last(reader)?);
+                Ok(Some((tombstone, stored, last, unmerged)))
             });
 
-            let Some((grave, stored, number, unmerged)) = read.await? else {
+            let Some((tombstone, stored, number, unmerged)) = read.await? else {
                 is_far_behind = true;
                 continue;
             };
-            if after >= 0 && grave.number > after {
+            if after >= 0 && tombstone.generation > after {
                 *self = Replica::new(&self.name);
                 continue;
             }
@@ -115,11 +119,12 @@ impl Replica {
                 .into_iter()
                 .filter(|state| !state.is_empty())
                 .chain(updates.into_iter().map(|update| update.1));
-            let live = unmerged
-                .iter()
-                .filter_map(|entry| Some(Write::if_live(entry, &grave)?.update.to_vec()));
+            // A peer's write may also belong to a later generation, whose deletion this node has yet to apply.
+            let live = (unmerged.iter().filter_map(Write::of))
+                .filter(|write| write.generation == tombstone.generation)
+                .map(|write| write.update.to_vec());
             let updates = stored.chain(live).collect();
-            self.grave = grave;
+            self.tombstone = tombstone;
             return Ok(Fetched {
                 was_deleted,
                 updates,
@@ -141,27 +146,53 @@ impl Replica {
         Ok(())
     }
 
-    /// Checks a client's update. Returns whether it changes the document.
-    pub async fn check(&self, journal: &Journal, update: &[u8]) -> Result<bool, Rejection> {
-        let inserts = self.grave.check(update).map_err(Rejection::Invalid)?;
+    /// Returns whether a copy with these units belongs to a deleted generation.
+    pub fn is_deleted_copy(&self, units: &StateVector) -> bool {
+        is_deleted_copy(&self.tombstone, &self.document, units)
+    }
+
+    /// Checks a client's update against the limits. Returns whether it changes the document.
+    pub async fn check(
+        &mut self,
+        rooms: &Rooms,
+        update: &[u8],
+        extent: &Extent,
+    ) -> Result<bool, Rejection> {
         if self.document.contains(update) == Ok(true) {
             return Ok(false);
         }
 
-        // An import may repeat much that the document has already.
-        let exceeds = |added| self.document.size() + added > MAX_DOCUMENT_BYTES;
-        let is_full =
-            inserts && exceeds(update.len()) && self.document.added_size(update).is_ok_and(exceeds);
-        if is_full
+        let journal = rooms.journal();
+        if extent.inserts && self.would_be_too_large(update)
             || update.len() > MAX_DOCUMENT_BYTES
             || update.len() > MAX_UPDATE_BYTES && !journal.is_active().await
         {
             return Err(Rejection::Invalid(DocumentsError::TooLarge));
         }
+        let disk = &Budgets::of(&rooms.backend().host).disk;
+        if let Some(detail) = disk
+            .exceeded_quota(SHARED_TABLES)
+            .filter(|_| extent.inserts)
+        {
+            let problem = Problem::new(ProblemKind::QuotaReached, detail);
+            return Err(Rejection::Unavailable(problem));
+        }
         journal
             .admit(update.len())
             .map_err(Rejection::Unavailable)?;
         Ok(true)
+    }
+
+    fn would_be_too_large(&mut self, update: &[u8]) -> bool {
+        let document = &mut self.document;
+        if !document.encodes_to_more_than(MAX_DOCUMENT_BYTES.saturating_sub(update.len())) {
+            return false;
+        }
+
+        // An update may repeat much that the document has already, or replace as much as it adds.
+        let added = document.added_size(update).unwrap_or(0).min(update.len());
+        let growth = added.saturating_sub(document.freed_size(update).unwrap_or(0));
+        growth > 0 && document.encodes_to_more_than(MAX_DOCUMENT_BYTES.saturating_sub(growth))
     }
 
     /// Applies an update that has been [checked](Replica::check), and appends it to the journal.
@@ -189,7 +220,7 @@ impl Replica {
         user: Option<&str>,
     ) -> Result<Ticket, Problem> {
         let write = Write {
-            grave: self.grave.number,
+            generation: self.tombstone.generation,
             was_stored: self.is_stored,
             user,
             update,
@@ -198,5 +229,34 @@ impl Replica {
         journal
             .append(&self.name, payload.into())
             .inspect_err(|_| self.has_diverged = true)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use holdfast_crdt::Any;
+
+    fn set(document: &mut Document, key: &str, mebibytes: usize) -> Vec<u8> {
+        let mut edit = document.edit(1);
+        let image = Any::Bytes(vec![7; mebibytes << 20]);
+        edit.set(&"map".into(), key, &image).unwrap();
+        edit.finish().unwrap()
+    }
+
+    #[test]
+    fn a_full_document_accepts_an_update_that_repeats_or_replaces_its_content() {
+        let mut replica = Replica::new("board");
+        set(&mut replica.document, "large", 28);
+        set(&mut replica.document, "small", 3);
+
+        let added = set(&mut replica.document.clone(), "other", 2);
+        assert!(replica.would_be_too_large(&added));
+        let enlarged = set(&mut replica.document.clone(), "small", 5);
+        assert!(replica.would_be_too_large(&enlarged));
+
+        let mut client = replica.document.clone();
+        assert!(!replica.would_be_too_large(&set(&mut client, "small", 3)));
+        assert!(!replica.would_be_too_large(&client.encode(&StateVector::default())));
     }
 }

@@ -4,22 +4,27 @@
 //! sends the batch's messages.
 
 use crate::{
-    DocumentsError, Rooms,
+    DocumentsError, LifecycleMutant, Rooms, SERVICE_NAME,
+    access::Access,
     awareness::{Awareness, ELSEWHERE, Told},
     member::{Dialect, Member},
     protocol::{
-        AUTH, AWARENESS, Close, HEARTBEAT, QUERY_AWARENESS, READ_ONLY, SAVE_STATUS, STEP_1, STEP_2,
-        SYNC, SYNC_STATUS, UPDATE, message,
+        AUTH, AWARENESS, Close, HEARTBEAT, Parts, QUERY_AWARENESS, READ_ONLY, SAVE_STATUS, STEP_1,
+        STEP_2, SYNC, SYNC_STATUS, message,
     },
     replica::{Rejection, Replica},
     rooms::RETRY_DELAY,
+    store,
+    sync_reply::{SyncReplies, broadcast},
 };
 use bytes::Bytes;
-use holdfast_crdt::{Malformed, Reader, StateVector};
+use holdfast_api::{Consistency, Problem, budget::Reservation};
+use holdfast_crdt::{Extent, Malformed, Reader, StateVector};
 use holdfast_host::{
-    Host, Moment,
+    Execution, Host, Moment,
     race::{First, first},
 };
+use holdfast_planted::planted;
 use std::{collections::BTreeMap, time::Duration};
 use tokio::sync::{mpsc, oneshot};
 
@@ -30,11 +35,17 @@ const WAITING_HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// The time for which a room waits for the disk.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_BATCH: usize = 256;
+/// The memory for reading and decoding a document, per stored byte.
+const LOAD_FACTOR: u64 = 3;
+/// The time for which a room waits to learn whether a deleted document has been imported again.
+const IMPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(crate) enum Event {
     /// A client connected. The sender is dropped if the room closes first.
     Join(u64, Member, oneshot::Sender<()>),
     Message(u64, Bytes),
+    /// A client has presented a new token.
+    Renew(u64, Access),
     Leave(u64),
     /// The tables have a new update, with this number.
     Stored(i64, Vec<u8>),
@@ -49,6 +60,14 @@ pub(crate) enum Event {
 enum To {
     One(u64),
     All,
+}
+
+/// The state of the document before an update.
+struct Before {
+    edits: (u64, u64),
+    retries: u64,
+    /// Its units, if updates are waiting that this one may unblock.
+    known: Option<StateVector>,
 }
 
 impl From<Malformed> for Close {
@@ -75,7 +94,8 @@ pub(crate) struct Room {
     members: BTreeMap<u64, Member>,
     awareness: Awareness,
     /// The messages of the current batch.
-    outbox: Vec<(To, Bytes)>,
+    outbox: Vec<(To, Parts)>,
+    replies: SyncReplies,
     /// The reason for which the room closes after the current batch.
     closing: Option<Close>,
     /// The document's size, as last reported to `rooms`.
@@ -97,20 +117,18 @@ impl Room {
             members: BTreeMap::new(),
             awareness: Awareness::default(),
             outbox: Vec::new(),
+            replies: SyncReplies::default(),
             closing: None,
             reported_size: 0,
         }
     }
 
     pub async fn run(mut self, mut events: mpsc::Receiver<Event>) {
-        if self
-            .replica
-            .catch_up(self.rooms.backend(), Some(self.rooms.journal()))
-            .await
-            .is_err()
-        {
+        match self.load().await {
+            Ok(true) => {}
+            Ok(false) => return reject_clients(events).await,
             // Joining clients retry.
-            return self.host.sleep(RETRY_DELAY).await;
+            Err(_) => return self.host.sleep(RETRY_DELAY).await,
         }
         self.gossip(None);
 
@@ -160,6 +178,45 @@ impl Room {
         }
     }
 
+    /// Loads the document. Returns false if the node has no memory for it.
+    async fn load(&mut self) -> Result<bool, Problem> {
+        let (rooms, name) = (self.rooms.clone(), self.replica.name.clone());
+        let backend = rooms.backend();
+        let size = backend.read_tables_as(Execution::Inline, Consistency::Stale, move |reader| {
+            store::size(reader, &name)
+        });
+        let size = size.await?;
+        let memory = Reservation::new(&self.host, SERVICE_NAME);
+        if !self.try_resize(size)
+            || memory
+                .grow(&self.host, size as u64 * LOAD_FACTOR)
+                .await
+                .is_err()
+        {
+            return Ok(false);
+        }
+        let loaded = self.replica.catch_up(backend, Some(rooms.journal()));
+        loaded.await.map(|()| true)
+    }
+
+    fn try_resize(&mut self, size: usize) -> bool {
+        let fits = self.rooms.try_resize(self.reported_size, size);
+        if fits {
+            self.reported_size = size;
+        }
+        fits
+    }
+
+    fn send(&mut self, to: To, message: Bytes) {
+        self.outbox.push((to, message.into()));
+    }
+
+    /// Requests the edits that a client has and the room lacks.
+    fn request_sync(&mut self, id: u64) {
+        let known = self.replica.document.state_vector().encode();
+        self.send(To::One(id), message(&[SYNC, STEP_1], &known));
+    }
+
     /// Returns the journal position that covers all updates in the room.
     fn position(&self) -> u64 {
         self.rooms
@@ -188,11 +245,11 @@ impl Room {
                     .members
                     .get(&id)
                     .into_iter()
-                    .for_each(|member| member.send(&message)),
+                    .for_each(|member| member.send(message.clone())),
                 To::All => self
                     .members
                     .values()
-                    .for_each(|member| member.send(&message)),
+                    .for_each(|member| member.send(message.clone())),
             }
         }
     }
@@ -202,9 +259,7 @@ impl Room {
             Event::Join(id, member, joined) => {
                 if joined.send(()).is_ok() {
                     self.members.insert(id, member);
-                    let known = self.replica.document.state_vector().encode();
-                    self.outbox
-                        .push((To::One(id), message(&[SYNC, STEP_1], &known)));
+                    self.request_sync(id);
                     self.send_awareness(To::One(id), self.awareness.all());
                 }
             }
@@ -217,6 +272,15 @@ impl Room {
                 }
                 if self.replica.has_diverged {
                     self.closing = Some(Close::REOPENING);
+                }
+            }
+            Event::Renew(id, access) => {
+                let Some(member) = self.members.get_mut(&id) else {
+                    return;
+                };
+                member.access = access;
+                if member.access.may_write && std::mem::take(&mut member.has_rejected_edits) {
+                    self.request_sync(id);
                 }
             }
             Event::Leave(id) => self.leave(id),
@@ -258,14 +322,7 @@ impl Room {
         let mut reader = Reader(bytes);
         match reader.number()? {
             SYNC => match (reader.number()?, reader.buffer()?) {
-                (STEP_1, known) => {
-                    let known = StateVector::decode(known)?;
-                    self.outbox.push((
-                        To::One(id),
-                        message(&[SYNC, STEP_2], &self.replica.document.encode(&known)),
-                    ));
-                    self.member(id).begin_sync(known);
-                }
+                (STEP_1, known) => self.handle_sync(id, StateVector::decode(known)?).await?,
                 (step, update) => {
                     self.handle_update(id, update).await?;
                     let (position, document) = (self.position(), &self.replica.document);
@@ -292,7 +349,7 @@ impl Room {
             }
             QUERY_AWARENESS => self.send_awareness(To::One(id), self.awareness.all()),
             SAVE_STATUS if self.members[&id].has_rejected_edits => {
-                self.outbox.push((To::One(id), HEARTBEAT))
+                self.send(To::One(id), HEARTBEAT);
             }
             SAVE_STATUS => {
                 let (position, echo) = (self.position(), message(&[SAVE_STATUS], reader.buffer()?));
@@ -308,10 +365,49 @@ impl Room {
         self.members.get_mut(&id).expect("the sender is a member")
     }
 
+    /// Rejects a client whose copy has these units if it belongs to a deleted generation.
+    async fn check_generation(&mut self, units: &StateVector) -> Result<(), Close> {
+        if !self.replica.is_deleted_copy(units) {
+            return Ok(());
+        }
+        // The rejection is final, and another node may just have acknowledged an import. An empty room delays nobody.
+        if !self.replica.exists() && self.rooms.journal().has_leader() {
+            let current = (self.rooms.backend()).read_tables(Consistency::Linearizable, |_| Ok(()));
+            if let Ok(Ok(())) = self.host.timeout(IMPORT_TIMEOUT, current).await {
+                self.refresh().await;
+            }
+        }
+        if self.closing.is_none() && self.replica.is_deleted_copy(units) {
+            return Err(Close::DELETED);
+        }
+        self.closing.map_or(Ok(()), Err)
+    }
+
+    /// Responds to a client's first sync step.
+    async fn handle_sync(&mut self, id: u64, known: StateVector) -> Result<(), Close> {
+        if !planted!(self.rooms.planted(), LifecycleMutant::CopyNotChecked) {
+            self.check_generation(&known).await?;
+        }
+        let messages = (self.replies).messages(&self.host, &self.replica.document, &known)?;
+        self.outbox
+            .extend(messages.into_iter().map(|message| (To::One(id), message)));
+
+        // Hocuspocus' `forceSync` counts the document as unsaved until it has responded to a request of ours.
+        let member = &self.members[&id];
+        if member.dialect == Dialect::Hocuspocus && member.has_requested_sync {
+            self.request_sync(id);
+        }
+        self.member(id).begin_sync(known);
+        Ok(())
+    }
+
     /// Applies a client's update and appends it to the journal.
     async fn handle_update(&mut self, id: u64, update: &[u8]) -> Result<(), Close> {
+        let extent = Extent::of(update)?;
+        self.check_generation(&extent.units).await?;
+
         let member = &self.members[&id];
-        let (dialect, journal) = (member.dialect, self.rooms.journal());
+        let dialect = member.dialect;
         if !member.access.may_write && !self.replica.document.contains(update)? {
             let denial = match dialect {
                 Dialect::Basic => message(
@@ -320,15 +416,18 @@ impl Room {
                 ),
                 Dialect::Hocuspocus => Bytes::from_static(&[SYNC_STATUS as u8, 0]),
             };
-            self.outbox.push((To::One(id), denial));
+            self.send(To::One(id), denial);
             self.member(id).has_rejected_edits = true;
             return Ok(());
         }
 
-        if self.replica.check(journal, update).await? {
-            let before = self.before_apply();
+        if self.replica.check(&self.rooms, update, &extent).await? {
+            if extent.inserts && !self.try_resize(self.replica.document.size() + update.len()) {
+                return Err(Close::OVERLOADED);
+            }
+            let (before, user) = (self.before_apply(), &self.members[&id].access.user);
             self.replica
-                .accept(journal, update, member.access.user.as_deref())?;
+                .accept(self.rooms.journal(), update, user.as_deref())?;
             self.after_apply(before, update);
         }
         if dialect == Dialect::Hocuspocus {
@@ -347,29 +446,34 @@ impl Room {
         self.after_apply(before, update);
     }
 
-    /// Returns the document's edit counts. If updates are waiting, which the next one may unblock, also returns its state vector.
-    fn before_apply(&self) -> ((u64, u64), Option<StateVector>) {
+    fn before_apply(&self) -> Before {
         let document = &self.replica.document;
-        (
-            document.edits(),
-            document.waiting().next().map(|_| document.state_vector()),
-        )
-    }
-
-    /// Broadcasts what an update changed. Its sender gets it too, as from other Yjs servers.
-    fn after_apply(&mut self, (edits, known): ((u64, u64), Option<StateVector>), update: &[u8]) {
-        let document = &self.replica.document;
-        if document.edits() != edits {
-            let unblocked = known.map(|known| document.encode(&known));
-            let update = unblocked.as_deref().unwrap_or(update);
-            self.outbox
-                .push((To::All, message(&[SYNC, UPDATE], update)));
+        Before {
+            edits: document.edits(),
+            retries: document.retries(),
+            known: document.waiting().next().map(|_| document.state_vector()),
         }
     }
 
+    /// Broadcasts what an update changed. Its sender gets it too, as from other Yjs servers.
+    fn after_apply(&mut self, before: Before, update: &[u8]) {
+        let document = &self.replica.document;
+        if document.edits() == before.edits {
+            return;
+        }
+        // This encoding has all deletions of the document, so it is used only if waiting updates took effect too.
+        let known = before
+            .known
+            .filter(|_| document.retries() != before.retries);
+        let unblocked = known.map(|known| document.encode(&known));
+        let message = broadcast(&self.host, unblocked.as_deref().unwrap_or(update));
+        self.send(To::All, message);
+    }
+
     fn send_awareness(&mut self, to: To, states: Option<Vec<u8>>) {
-        self.outbox
-            .extend(states.map(|states| (to, message(&[AWARENESS], &states))));
+        if let Some(states) = states {
+            self.send(to, message(&[AWARENESS], &states));
+        }
     }
 
     fn leave(&mut self, id: u64) {
@@ -394,10 +498,20 @@ impl Room {
     fn beat(&mut self) -> Moment {
         let now = self.host.now();
         let gone = self.awareness.leave(now, None);
-        self.outbox.push((
-            To::All,
-            gone.map_or(HEARTBEAT, |gone| message(&[AWARENESS], &gone)),
-        ));
+        let message = gone.map_or(HEARTBEAT, |gone| message(&[AWARENESS], &gone));
+        self.send(To::All, message);
         now
+    }
+}
+
+/// Disconnects the clients that wait for a room which cannot open.
+async fn reject_clients(mut events: mpsc::Receiver<Event>) {
+    events.close();
+    while let Some(event) = events.recv().await {
+        if let Event::Join(_, member, joined) = event
+            && joined.send(()).is_ok()
+        {
+            member.close(Close::OVERLOADED);
+        }
     }
 }

@@ -1,7 +1,7 @@
 //! The open rooms of a node, and the task that feeds them with the edits of other nodes.
 
 use crate::{
-    Mutant, SERVICE_NAME,
+    LifecycleMutant, Mutant, SERVICE_NAME,
     awareness::Told,
     cache::{Cache, MEMORY_FACTOR},
     commit::EditQueues,
@@ -39,6 +39,10 @@ use tokio::sync::{
 const MAX_EVENTS: usize = 256;
 /// The maximum number of sockets that have not opened a document yet.
 const MAX_UNAUTHENTICATED: usize = 256;
+/// The open documents may take this fraction of the node's memory.
+const MEMORY_SHARE: u64 = 4;
+/// A document that needs at most this fraction of that share is always served. `limits.watches` bounds their number.
+const SMALL_SHARE: usize = 4096;
 /// The delay before retrying a read of the tables.
 pub(crate) const RETRY_DELAY: Duration = Duration::from_millis(500);
 
@@ -55,6 +59,7 @@ struct Shared {
     open: Mutex<Open>,
     /// The total encoded size of the open documents.
     open_size: AtomicUsize,
+    max_open_size: AtomicUsize,
     last_member: AtomicU64,
     unauthenticated: Listeners,
     /// The author id for edits that go through the log. No other writer uses it.
@@ -62,6 +67,7 @@ struct Shared {
     /// The key that signs tokens, once it has been read.
     secret: OnceLock<Vec<u8>>,
     mutant: OnceLock<Mutant>,
+    lifecycle_mutant: OnceLock<Option<LifecycleMutant>>,
 }
 
 #[derive(Default)]
@@ -83,10 +89,12 @@ impl Rooms {
             backend,
             open: Mutex::default(),
             open_size: AtomicUsize::new(0),
+            max_open_size: AtomicUsize::new(usize::MAX),
             last_member: AtomicU64::new(0),
             unauthenticated: Listeners::new(MAX_UNAUTHENTICATED),
             secret: OnceLock::new(),
             mutant: OnceLock::new(),
+            lifecycle_mutant: OnceLock::new(),
         }))
     }
 
@@ -95,6 +103,21 @@ impl Rooms {
         if let Some(mutant) = mutant {
             self.0.mutant.get_or_init(|| mutant);
         }
+    }
+
+    pub(crate) fn plant_in_lifecycle(&self, mutant: Option<LifecycleMutant>) {
+        self.0.lifecycle_mutant.get_or_init(|| mutant);
+    }
+
+    pub(crate) fn planted(&self) -> Option<LifecycleMutant> {
+        self.0.lifecycle_mutant.get().copied().flatten()
+    }
+
+    /// Limits the rooms and the cache to their shares of the node's memory.
+    pub(crate) fn fit(&self, memory_bytes: u64) {
+        self.0.cache.fit(memory_bytes);
+        let size = (memory_bytes / MEMORY_SHARE) as usize / MEMORY_FACTOR;
+        self.0.max_open_size.store(size, Ordering::Relaxed);
     }
 
     pub(crate) fn of(parts: &Parts) -> &Rooms {
@@ -142,6 +165,20 @@ impl Rooms {
         self.0
             .open_size
             .fetch_add(to.wrapping_sub(from), Ordering::Relaxed);
+    }
+
+    /// Like [`resize`](Self::resize), but fails if the open documents would exceed their share of the memory. The only open
+    /// document may, so that every document can be opened.
+    pub(crate) fn try_resize(&self, from: usize, to: usize) -> bool {
+        let limit = self.0.max_open_size.load(Ordering::Relaxed);
+        let resize = |total: usize| {
+            let others = total - from;
+            let fits = to <= from.max(limit / SMALL_SHARE) || others == 0 || others + to <= limit;
+            fits.then_some(others + to)
+        };
+        (self.0.open_size)
+            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, resize)
+            .is_ok()
     }
 
     fn open(&self) -> MutexGuard<'_, Open> {

@@ -1,12 +1,15 @@
 //! A WebSocket connection. It has one document, named in its URL, or for Hocuspocus any number, named in each message.
+//!
+//! Hocuspocus' messages begin with a *routing key*: the document's name and, with `sessionAwareness`, a zero byte and the id of
+//! the provider, so that several on one socket can open the same document.
 
 use crate::{
     Rooms,
     access::Access,
     api::to_problem,
-    command::{MAX_DOCUMENT_BYTES, check_name},
+    command::{MAX_DOCUMENT_BYTES, MAX_NAME_BYTES, check_name},
     member::{Durability, Member, Outgoing, Queue},
-    protocol::{AUTH, AUTHENTICATED, CLOSE, Close, DENIED, TOKEN, message},
+    protocol::{AUTH, AUTHENTICATED, CLOSE, Close, DENIED, Parts, STEP_1, SYNC, TOKEN, message},
     room::Event,
 };
 use bytes::Bytes;
@@ -29,7 +32,9 @@ const MAX_MESSAGE_BYTES: usize = MAX_DOCUMENT_BYTES + 4096;
 
 /// A document that is open on a socket.
 struct Subscription {
+    name: String,
     member: u64,
+    may_write: bool,
     room: mpsc::Sender<Event>,
     /// The credential to check again. The dispatcher checks the one in the request's headers.
     credential: Option<String>,
@@ -50,6 +55,7 @@ struct Session {
     credential: String,
     /// The document in the URL.
     only_document: Option<String>,
+    /// By routing key, or by the name in the URL.
     documents: BTreeMap<String, Subscription>,
     /// The messages that Hocuspocus' client has sent while it was still waiting for a token.
     early: Vec<(String, Bytes)>,
@@ -112,7 +118,7 @@ pub(crate) async fn upgrade(
                 Close::UNAUTHORIZED.1,
             );
             if let Some((name, (access, credential))) = name.zip(document) {
-                session.join(name, access, credential, None).await;
+                session.join(&name, &name, access, credential, None).await;
             }
             session.run(outgoing).await;
         })
@@ -155,7 +161,11 @@ impl Session {
                 First::Other(First::One(Some(Outgoing::Message(message))))
                     if self.queue.pop(&message) =>
                 {
-                    match self.socket.send(message).await {
+                    match self
+                        .socket
+                        .send_with_prefix(&message.head, message.body)
+                        .await
+                    {
                         Ok(()) => Ok(()),
                         Err(_) => break None,
                     }
@@ -181,24 +191,33 @@ impl Session {
     }
 
     /// Returns the bytes before each message of a document.
-    fn prefix(&self, name: &str) -> Bytes {
+    fn prefix(&self, key: &str) -> Bytes {
         match self.only_document {
             Some(_) => Bytes::new(),
-            None => message(&[], name.as_bytes()),
+            None => message(&[], key.as_bytes()),
         }
     }
 
-    fn send(&self, name: &str, kind: &[u64], text: &str) {
-        self.queue.push(
-            [self.prefix(name), message(kind, text.as_bytes())]
-                .concat()
-                .into(),
-        );
+    fn send(&self, key: &str, kind: &[u64], text: &str) {
+        self.queue.push(Parts {
+            head: self.prefix(key),
+            body: message(kind, text.as_bytes()),
+        });
+    }
+
+    fn send_scope(&self, key: &str, access: &Access) {
+        let scope = if access.may_write {
+            "read-write"
+        } else {
+            "readonly"
+        };
+        self.send(key, &[AUTH, AUTHENTICATED], scope);
     }
 
     async fn join(
         &mut self,
-        name: String,
+        key: &str,
+        name: &str,
         access: Access,
         credential: Option<String>,
         slot: Option<Listener>,
@@ -211,17 +230,19 @@ impl Session {
             let member = Member::new(
                 id,
                 self.queue.clone(),
-                self.prefix(&name),
+                self.prefix(key),
                 access.clone(),
                 self.durability,
             );
-            let (room, (joined, has_joined)) = (self.rooms.enter(&name), oneshot::channel());
+            let (room, (joined, has_joined)) = (self.rooms.enter(name), oneshot::channel());
             if room.send(Event::Join(id, member, joined)).await.is_ok() && has_joined.await.is_ok()
             {
                 self.documents.insert(
-                    name,
+                    key.to_owned(),
                     Subscription {
+                        name: name.to_owned(),
                         member: id,
+                        may_write: access.may_write,
                         room,
                         credential,
                         _slot: slot,
@@ -241,8 +262,8 @@ impl Session {
             .documents
             .extract_if(.., |_, subscription| subscription.member == member)
             .next();
-        if let Some((name, _)) = closed {
-            self.send(&name, &[CLOSE], close.1);
+        if let Some((key, _)) = closed {
+            self.send(&key, &[CLOSE], close.1);
         }
         Ok(())
     }
@@ -258,12 +279,12 @@ impl Session {
         }
 
         let mut reader = Reader(&bytes);
-        let name = reader.text()?;
+        let key = reader.text()?;
         let body = bytes.slice_ref(reader.0);
-        match (reader.number()?, self.documents.get(name)) {
-            (AUTH, _) if reader.number()? == TOKEN => self.authenticate(name, reader.text()?).await,
+        match (reader.number()?, self.documents.get(key)) {
+            (AUTH, _) if reader.number()? == TOKEN => self.authenticate(key, reader.text()?).await,
             (CLOSE, _) => {
-                if let Some(subscription) = self.documents.remove(name) {
+                if let Some(subscription) = self.documents.remove(key) {
                     subscription.leave().await;
                 }
                 Ok(())
@@ -274,11 +295,11 @@ impl Session {
                 let bytes: usize = self
                     .early
                     .iter()
-                    .map(|(name, body)| 1024 + name.len() + body.len())
+                    .map(|(key, body)| 1024 + key.len() + body.len())
                     .sum();
-                if bytes + name.len() + body.len() <= MAX_EARLY_BYTES {
+                if bytes + key.len() + body.len() <= MAX_EARLY_BYTES {
                     self.early
-                        .push((name.to_owned(), Bytes::copy_from_slice(&body)));
+                        .push((key.to_owned(), Bytes::copy_from_slice(&body)));
                 }
                 Ok(())
             }
@@ -286,11 +307,12 @@ impl Session {
     }
 
     /// Opens a document for a client of Hocuspocus, or renews its token.
-    async fn authenticate(&mut self, name: &str, token: &str) -> Result<(), Close> {
-        let early = Vec::from_iter(self.early.extract_if(.., |(other, _)| other == name));
-        if let Some(subscription) = self.documents.remove(name) {
-            subscription.leave().await;
+    async fn authenticate(&mut self, key: &str, token: &str) -> Result<(), Close> {
+        let (name, provider) = key.split_once('\0').unwrap_or((key, ""));
+        if provider.len() > MAX_NAME_BYTES {
+            return Err(Close::MALFORMED);
         }
+        let early = Vec::from_iter(self.early.extract_if(.., |(other, _)| other == key));
         let credential = if token.is_empty() {
             &self.credential
         } else {
@@ -303,29 +325,44 @@ impl Session {
                     return Err(Close::OVERLOADED);
                 }
                 Err(problem) => {
-                    self.send(name, &[AUTH, DENIED], &problem.detail);
+                    if let Some(subscription) = self.documents.remove(key) {
+                        subscription.leave().await;
+                    }
+                    self.send(key, &[AUTH, DENIED], &problem.detail);
                     return Ok(());
                 }
             };
+
+        // The member stays in its room, with its pending acknowledgements and its awareness state.
+        if let Some(subscription) = self.documents.get_mut(key) {
+            subscription.credential = credential;
+            let could_write = std::mem::replace(&mut subscription.may_write, access.may_write);
+            let event = Event::Renew(subscription.member, access.clone());
+            let renewed = subscription.room.send(event).await;
+            if could_write != access.may_write {
+                self.send_scope(key, &access);
+            }
+            return renewed.map_err(|_| Close::REOPENING);
+        }
 
         let admitted = self.rooms.backend().listeners.admit();
         let mut slot = Some(admitted.map_err(|_| Close::OVERLOADED)?);
         if let Some(first) = slot.take_if(|_| self.documents.is_empty()) {
             self.slot = first;
         }
-        self.send(
-            name,
-            &[AUTH, AUTHENTICATED],
-            if access.may_write {
-                "read-write"
-            } else {
-                "readonly"
-            },
-        );
-        self.join(name.to_owned(), access, credential, slot).await;
+        self.send_scope(key, &access);
+        self.join(key, name, access, credential, slot).await;
+
+        // The first sync step shows whether the client's copy was deleted. The sync covers the updates before it, and the
+        // client no longer counts them as unsaved.
+        let mut has_synced = false;
         for (_, body) in early {
+            has_synced |= body.starts_with(&[SYNC as u8, STEP_1 as u8]);
+            if !has_synced && body.starts_with(&[SYNC as u8]) {
+                continue;
+            }
             self.documents
-                .get(name)
+                .get(key)
                 .ok_or(Close::REOPENING)?
                 .forward(body)
                 .await?;
@@ -339,7 +376,8 @@ impl Session {
         if self.documents.is_empty() && is_anonymous {
             return Err(Close::UNAUTHORIZED);
         }
-        for (name, subscription) in &self.documents {
+        for subscription in self.documents.values() {
+            let name = &subscription.name;
             if let Some(credential) = &subscription.credential
                 && let Err(problem) = Access::of_credential(&self.rooms, credential, name).await
                 && problem.kind == ProblemKind::Unauthenticated

@@ -5,6 +5,7 @@
     reason = "clients from outside run in processes of their own"
 )]
 
+mod lifecycle;
 mod providers;
 mod round_trip;
 

@@ -165,6 +165,10 @@ fn a_quota_stops_only_its_services_until_data_is_deleted() {
     let maintenance = node.runtime.spawn(node.node().tend());
     wait_for("the quota", || has_alarm(&node, "quota"));
     write_document(&node, "e", 1).expect_problem(409, "quota-reached");
+    let deletion = r#"{"changes": [{"delete": {"at": 0, "length": 1}}]}"#;
+    for target in ["/v1/documents/a", "/v1/documents/a?w=all"] {
+        assert_eq!(node.post(target, deletion).status, 204);
+    }
     assert_eq!(
         node.request("PUT", "/elasticsearch/logs", &[JSON], b"{}")
             .status,

@@ -1,25 +1,24 @@
-//! Operations for applications: lossless JSON, Yjs updates, tokens and the change feed.
+//! Operations for applications: lossless JSON, Yjs updates and the change feed.
 
 use super::{GetRequest, READS, WRITES, in_one_line, load};
 use crate::{
     Rooms,
-    access::{self, Claims},
-    command::{MAX_DOCUMENT_BYTES, check_name},
-    content, edit,
+    command::MAX_DOCUMENT_BYTES,
+    content,
+    edit::{self, Undelete},
     feed::{self, ChangesReply},
     load::{AS_VALUES, DECODED},
 };
 use bytes::Bytes;
 use holdfast_api::{
-    Answer, Consistency, HandlerResult, Problem, ProblemKind as P, Query, ReplyBody,
-    RequestContext,
+    Consistency, HandlerResult, Problem, ProblemKind as P, Query, ReplyBody, RequestContext,
     backend::{COMMAND, READ},
     operations,
     table::{
         Access, BodyLimit, Caching, Call, Content, Effect, Head, Kind, Operation, Parameter, Path,
         Place, Reply, RequestBody,
     },
-    time, typed,
+    typed,
 };
 use holdfast_crdt::StateVector;
 use holdfast_journal::Quorum;
@@ -27,10 +26,6 @@ use http::{HeaderValue, Method, Response, StatusCode, header};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
-
-const NANOS_PER_SECOND: u64 = 1_000_000_000;
-const MAX_TOKEN_SECONDS: u64 = 24 * 3600;
-const MAX_USER_BYTES: usize = 256;
 
 operations! {
     /// Reads a document as lossless JSON.
@@ -41,26 +36,11 @@ operations! {
             .verb("tree", &[]),
         show: |reply| format!("{:#}\n", Value::Object(reply.roots.clone()));
 
-    /// Issues a token for one user and one document.
-    #[non_exhaustive]
-    Token: TokenRequest => TokenReply, at "/v1/document-tokens/{+name}", by token,
-        Operation::change::<Self>(
-            Method::POST,
-            "documentsToken",
-            WRITES,
-            "Issue a short-lived token with which one user can open one document over WebSocket",
-            Reply::json::<TokenReply>("The token."),
-        )
-        .with_body::<Self>("The user, and the token's permissions and lifetime.")
-        .taking(&[])
-        .refusing(&[COMMAND, READ])
-        .verb("token", &[("user", "")]),
-        show: |reply| format!("{}\n", reply.token);
-
     /// Reads the change feed.
     #[non_exhaustive]
     Changes: ChangesRequest => ChangesReply, at "/v1/document-changes", by changes,
         Operation::read::<Self>("documentsChanges", READS, "List the documents that have changed since a position", "A page of changes.")
+            .refusing(&[&[P::Compacted], READ])
             .verb("changes", &[]),
         show: show_changes;
 }
@@ -78,73 +58,13 @@ async fn tree(ctx: RequestContext<'_>, request: GetRequest) -> HandlerResult<Tre
     Ok(TreeReply { roots }.into())
 }
 
-/// A request for a token.
-#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-#[non_exhaustive]
-pub struct TokenRequest {
-    /// The document. It need not exist yet.
-    pub name: String,
-    /// The user, who is recorded as the author of edits.
-    pub user: String,
-    /// Whether the token allows only reading.
-    #[serde(default)]
-    pub read_only: bool,
-    /// The lifetime in seconds, at most one day. Defaults to one hour.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub seconds: Option<u64>,
-}
-
-/// A token.
-#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
-pub struct TokenReply {
-    /// The token. It cannot be revoked.
-    pub token: String,
-    /// Its expiry time, which is never later than that of the API key that requested it.
-    #[schemars(extend("format" = "date-time"))]
-    pub expires_at: String,
-}
-
-async fn token(ctx: RequestContext<'_>, request: TokenRequest) -> HandlerResult<TokenReply> {
-    ctx.identity.check_name(READS, &request.name)?;
-    check_name(&request.name).map_err(super::to_problem)?;
-    let seconds = request.seconds.unwrap_or(3600);
-    if !(1..=MAX_TOKEN_SECONDS).contains(&seconds) {
-        return Err(Problem::bad_request(format!(
-            "seconds: must be 1 to {MAX_TOKEN_SECONDS}"
-        )));
-    }
-    if !(1..=MAX_USER_BYTES).contains(&request.user.len()) {
-        return Err(Problem::bad_request(format!(
-            "user: must be 1 to {MAX_USER_BYTES} bytes long"
-        )));
-    }
-
-    let latest = ctx
-        .identity
-        .expires()
-        .map_or(u64::MAX, |time| time.as_nanos());
-    let claims = Claims {
-        document: request.name,
-        user: request.user,
-        may_write: !request.read_only,
-        expires_at: latest
-            .min(ctx.backend.host.unix_time().as_nanos() + seconds * NANOS_PER_SECOND),
-    };
-    let reply = TokenReply {
-        token: access::issue(Rooms::of(ctx.parts), &claims).await?,
-        expires_at: time::format(claims.expires_at),
-    };
-    Ok(Answer::from(reply).with(header::CACHE_CONTROL, "no-store"))
-}
-
 /// A request for a page of the change feed.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct ChangesRequest {
-    /// The `position` of the previous page. From 0, the feed lists every document.
+    /// The `position` of the previous page. From 0, the feed lists every document. A position from before a restore or
+    /// a recovery gets 410.
     #[serde(default)]
     pub after: u64,
     /// `linearizable` sees every change that was committed before the read began; `stale` reads the receiving node's
@@ -154,11 +74,8 @@ pub struct ChangesRequest {
 }
 
 async fn changes(ctx: RequestContext<'_>, request: ChangesRequest) -> HandlerResult<ChangesReply> {
-    let after = i64::try_from(request.after).unwrap_or(i64::MAX);
-    let mut page = ctx
-        .backend
-        .read_tables(request.consistency, move |reader| feed::read(reader, after))
-        .await?;
+    let rooms = Rooms::of(ctx.parts);
+    let mut page = feed::page(rooms, request.after, request.consistency).await?;
     page.changes
         .retain(|change| ctx.check_name(&change.name).is_ok());
     Ok(page.into())
@@ -225,7 +142,15 @@ pub(super) const UPDATES: Path = Path {
             summary: "Apply a Yjs update to a document",
             access: Access::Scope(WRITES),
             effect: Effect::Change,
-            parameters: &[Quorum::PARAMETER],
+            parameters: &[
+                Quorum::PARAMETER,
+                Parameter::query(
+                    "undelete",
+                    Kind::Switch,
+                    "Accept the content of a deleted document of this name. Without it, only an earlier state of that document \
+                     is accepted, and only while the name is unused.",
+                ),
+            ],
             types: None,
             request: Some(RequestBody {
                 content: Content::Bytes,
@@ -233,7 +158,7 @@ pub(super) const UPDATES: Path = Path {
                 about: "The result of `Y.encodeStateAsUpdate`, or any other update in format v1. Repeating it is harmless.",
             }),
             reply: Reply::nothing("The update is stored."),
-            refusals: &[COMMAND, READ],
+            refusals: &[&[P::QuotaReached], COMMAND, READ],
             run: |call| Box::pin(import(call)),
         },
     ],
@@ -241,10 +166,13 @@ pub(super) const UPDATES: Path = Path {
 
 async fn export(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let (ctx, request) = typed::decode_request::<Tree>(&mut call).await?;
-    let update = load(&ctx, request, DECODED)
-        .await?
-        .document()
-        .encode(&StateVector::default());
+    let update = match request.version.clone() {
+        Some(version) => stored_version(&ctx, request, version).await?,
+        None => {
+            let loaded = load(&ctx, request, DECODED).await?;
+            loaded.document().encode(&StateVector::default())
+        }
+    };
     let mut response = Response::new(ReplyBody::full(Bytes::from(update)));
     response.headers_mut().insert(
         header::CONTENT_TYPE,
@@ -253,10 +181,25 @@ async fn export(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     Ok(response)
 }
 
+/// Reads a version as it is stored. Decoding it would drop the unmerged edits whose dependencies were deleted.
+async fn stored_version(
+    ctx: &RequestContext<'_>,
+    request: GetRequest,
+    version: String,
+) -> Result<Vec<u8>, Problem> {
+    let encoded = crate::load::version(ctx, (request.name, version), request.consistency, 2);
+    Ok(encoded.await?.state)
+}
+
 async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let name = super::name_in(&call)?;
     let mut query = Query::parse(call.head.uri.query())?;
     let quorum = Quorum::of_query(&mut query)?;
+    let undelete = if query.switch("undelete")? {
+        Undelete::Always
+    } else {
+        Undelete::EarlierState
+    };
     query.finish()?;
 
     let backend = call.backend;
@@ -268,7 +211,14 @@ async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
             backend.limits.body_timeout,
         )
         .await?;
-    edit::import(&typed::context_of(&mut call)?, &name, quorum, &update).await?;
+    edit::import(
+        &typed::context_of(&mut call)?,
+        &name,
+        quorum,
+        &update,
+        undelete,
+    )
+    .await?;
     let mut response = Response::new(ReplyBody::Full(None));
     *response.status_mut() = StatusCode::NO_CONTENT;
     Ok(response)

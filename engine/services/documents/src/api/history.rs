@@ -2,7 +2,7 @@
 
 use super::{READS, VersionRequest, VersionsRequest, WRITES, in_one_line, versions::list};
 use crate::{
-    edit::edit,
+    edit::{Changes, edit},
     load::{DECODED, Loaded, Wanted},
     versions::{Origin, Version},
 };
@@ -40,7 +40,7 @@ operations! {
             Reply::nothing("The version was restored, as a new edit."),
         )
         .with_body::<Self>("The name of the version.")
-        .refusing(&[&[P::NotFound], COMMAND, READ])
+        .refusing(&[&[P::NotFound, P::QuotaReached], COMMAND, READ])
         .verb("restore", &[("version", "")]),
         show: |()| "restored\n".to_owned();
 }
@@ -102,7 +102,7 @@ async fn restore(
     let Loaded::Version(earlier) = wanted.load(&ctx, DECODED).await? else {
         unreachable!("a version was requested");
     };
-    let changes = move |edit: &mut Edit<'_>| {
+    let make = move |edit: &mut Edit<'_>| {
         // The document may have been deleted since the version was read.
         let current = edit.document().state_vector();
         if !earlier
@@ -116,6 +116,10 @@ async fn restore(
         edit.restore_from(&earlier);
         Ok(())
     };
-    let is_replayed = edit(&ctx, &name, Quorum::Majority, Box::new(changes)).await?;
+    let changes = Changes {
+        make: Box::new(make),
+        only_remove: false,
+    };
+    let is_replayed = edit(&ctx, &name, Quorum::Majority, changes).await?;
     Ok(Answer::from(()).replayed(is_replayed))
 }

@@ -126,7 +126,9 @@ pub(super) async fn list(
 ) -> Result<Vec<versions::Version>, Problem> {
     let read = move |reader: Reader<'_>| {
         let exists = store::stored(reader, &request.name)?.is_some();
-        Ok(exists.then_some(versions::list(reader, &request.name)?))
+        // The edits that lost against a delete are a version of a document that may not exist.
+        let versions = versions::list(reader, &request.name)?;
+        Ok((exists || !versions.is_empty()).then_some(versions))
     };
     let found = ctx.backend.read_tables(request.consistency, read).await?;
     found.ok_or_else(|| to_problem(DocumentsError::NotFound))
@@ -151,10 +153,12 @@ pub struct VersionRequest {
 }
 
 async fn keep(
-    asked: RequestContext<'_>,
+    ctx: RequestContext<'_>,
     VersionRequest { name, version }: VersionRequest,
 ) -> HandlerResult<()> {
-    propose(asked, &Command::Keep { name, version }).await
+    let size = crate::load::stored_size(&ctx, &name, Consistency::Stale).await?;
+    holdfast_api::budget::admit_write(&ctx.backend.host, crate::SERVICE_NAME, size).await?;
+    propose(ctx, &Command::Keep { name, version }).await
 }
 
 async fn forget(

@@ -1,6 +1,6 @@
 //! The commands that need data version 19. They are proposed only once the journal is active.
 
-use crate::{DocumentsError, Outcome, service, versions};
+use crate::{DocumentsError, Outcome, service, store, versions};
 use holdfast_tables::{Change, Fault, Schema, Service, params};
 use serde::{Deserialize, Serialize};
 
@@ -40,7 +40,8 @@ impl Service for Extended {
     ) -> Result<Outcome, Fault<DocumentsError>> {
         match command {
             ExtendedCommand::Edit { name, update, user } => {
-                service::append(change, &name, &[update])?;
+                let tombstone = store::tombstone(**change, &name)?;
+                service::append(change, &name, &[update], &tombstone)?;
                 service::note_author(change, &name, &user)?;
             }
             ExtendedCommand::KeepAutomatic { name, max_versions } => {

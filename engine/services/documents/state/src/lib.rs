@@ -5,6 +5,7 @@
 
 pub mod command;
 pub mod extended;
+pub mod lifecycle;
 pub mod merge;
 pub mod service;
 pub mod store;

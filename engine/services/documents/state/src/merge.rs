@@ -1,8 +1,10 @@
 //! Stores the updates that nodes have accepted into their journals.
 
 use crate::{
+    lifecycle::has_generations,
     service,
-    store::{self, Grave},
+    store::{self, Tombstone},
+    versions,
 };
 use holdfast_merge::{Entry, MIGRATION};
 use holdfast_tables::{Change, Migration, Schema, SqlError};
@@ -12,8 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The payload of a journal entry.
 #[derive(Serialize, Deserialize)]
 pub struct Write<'a> {
-    /// The number of the last deletion of this name that the accepting node knew.
-    pub grave: i64,
+    /// The generation that the accepting node knew.
+    pub generation: i64,
     /// Whether the document existed in that node's tables.
     pub was_stored: bool,
     pub user: Option<&'a str>,
@@ -21,12 +23,17 @@ pub struct Write<'a> {
 }
 
 impl<'a> Write<'a> {
-    /// Decodes an entry, unless it edits a document that has been deleted. A delete wins over concurrent edits, but not over the
-    /// concurrent creation of a new document.
-    pub fn if_live(entry: &'a Entry, grave: &Grave) -> Option<Write<'a>> {
-        let write: Write<'_> = postcard::from_bytes(&entry.payload).ok()?;
-        let inserts = grave.check(write.update).ok()?;
-        (write.grave >= grave.number || !write.was_stored && inserts).then_some(write)
+    /// Decodes an entry's payload.
+    pub fn of(entry: &'a Entry) -> Option<Write<'a>> {
+        postcard::from_bytes(&entry.payload).ok()
+    }
+
+    /// The rule of data versions up to 28, which judges each write alone. It can keep an insertion and drop the deletion
+    /// that corrected it.
+    fn survives_singly(&self, tombstone: &Tombstone) -> bool {
+        tombstone.check(self.update).is_ok_and(|inserts| {
+            tombstone.is_current(self.generation) || !self.was_stored && inserts
+        })
     }
 }
 
@@ -50,12 +57,24 @@ pub fn merge(change: &mut Change<'_>, entries: Vec<Entry>) -> Result<(), SqlErro
         by_name.entry(&entry.key).or_default().push(entry);
     }
 
+    let has_generations = has_generations(**change)?;
     for (name, entries) in by_name {
-        let grave = store::grave(**change, name)?;
-        let writes = entries
-            .into_iter()
-            .filter_map(|entry| Write::if_live(entry, &grave));
+        let tombstone = store::tombstone(**change, name)?;
+        let mut writes = Vec::from_iter(entries.into_iter().filter_map(Write::of));
+        if has_generations {
+            let mut lost: BTreeMap<i64, Vec<&[u8]>> = BTreeMap::new();
+            for write in writes.extract_if(.., |write| !tombstone.is_current(write.generation)) {
+                lost.entry(write.generation).or_default().push(write.update);
+            }
+            for (generation, updates) in lost {
+                versions::keep_unmerged(change, name, generation, &updates)?;
+            }
+        } else {
+            writes.retain(|write| write.survives_singly(&tombstone));
+        }
+
         let (updates, users): (Vec<_>, BTreeSet<_>) = writes
+            .into_iter()
             .map(|write| (write.update.to_vec(), write.user))
             .unzip();
         if updates.is_empty() {

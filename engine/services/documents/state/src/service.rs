@@ -3,7 +3,8 @@
 use crate::{
     Command, DocumentsError, Outcome, SERVICE_NAME,
     command::{MAX_DOCUMENT_BYTES, MAX_STORED_BYTES, check_name},
-    store::{self, Stored},
+    lifecycle::has_generations,
+    store::{self, Stored, Tombstone},
     versions,
 };
 use holdfast_crdt::{StateVector, authors};
@@ -48,7 +49,10 @@ impl Service for Documents {
         command: Command,
     ) -> Result<Outcome, Fault<DocumentsError>> {
         match command {
-            Command::Append { name, updates } => append(change, &name, &updates),
+            Command::Append { name, updates } => {
+                let tombstone = store::tombstone(**change, &name)?;
+                append(change, &name, &updates, &tombstone)
+            }
             Command::Delete { name } => delete(change, &name),
             Command::Keep { name, version } => versions::keep(change, &name, &version),
             Command::Forget { name, version } => versions::forget(change, &name, &version),
@@ -78,17 +82,17 @@ impl Service for Documents {
     }
 }
 
-/// Validates and stores updates.
+/// Validates and stores updates, unless they have an author of `tombstone`.
 pub(crate) fn append(
     change: &mut Change<'_>,
     name: &str,
     updates: &[Vec<u8>],
+    tombstone: &Tombstone,
 ) -> Result<Outcome, Fault<DocumentsError>> {
     check_name(name).map_err(Fault::Refused)?;
-    let grave = store::grave(**change, name)?;
     let mut inserts = false;
     for update in updates {
-        inserts |= grave.check(update).map_err(Fault::Refused)?;
+        inserts |= tombstone.check(update).map_err(Fault::Refused)?;
     }
 
     let new = updates.iter().map(Vec::len).sum::<usize>();
@@ -169,7 +173,12 @@ fn merge(change: &Change<'_>, name: &str, merged: i64) -> Result<(), SqlError> {
         let sql = "INSERT INTO document_updates (name, bytes) VALUES (?1, ?2)";
         change.insert(sql, params![name, update])?;
     }
-    let rest: usize = waiting.iter().map(|update| update.len()).sum();
+    // If they counted towards the next merge, a large one would make every later update start one.
+    let rest: usize = if has_generations(**change)? {
+        0
+    } else {
+        waiting.iter().map(|update| update.len()).sum()
+    };
     change.execute(
         "UPDATE documents SET state = x'', merged = ?2, dropped = ?3, rest = ?4 WHERE name = ?1",
         params![name, last, merged, rest as i64],
@@ -205,8 +214,8 @@ fn delete(change: &mut Change<'_>, name: &str) -> Result<Outcome, Fault<Document
     let Some(encoded) = store::read(**change, name)? else {
         return Err(Fault::Refused(DocumentsError::NotFound));
     };
-    let mut authors = store::grave(**change, name)?.authors;
-    authors.0.extend(encoded.decode().state_vector().0);
+    let mut units = store::tombstone(**change, name)?.units;
+    units.0.extend(encoded.decode().state_vector().0);
     for sql in [
         "DELETE FROM documents WHERE name = ?1",
         "DELETE FROM document_states WHERE name = ?1",
@@ -224,7 +233,7 @@ fn delete(change: &mut Change<'_>, name: &str) -> Result<Outcome, Fault<Document
     )?;
     change.execute(
         "INSERT OR REPLACE INTO document_graves (name, authors, number) VALUES (?1, ?2, ?3)",
-        params![name, authors.encode(), number],
+        params![name, units.encode(), number],
     )?;
     for sql in [
         "DELETE FROM document_updates WHERE number <= ?1 AND length(bytes) = 0",

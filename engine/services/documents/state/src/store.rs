@@ -44,21 +44,27 @@ pub fn size(reader: Reader<'_>, name: &str) -> Result<usize, SqlError> {
 
 /// The tombstone of the deleted documents with one name.
 #[derive(Clone, Default)]
-pub struct Grave {
-    /// The number of the last deletion, or 0.
-    pub number: i64,
-    /// Their authors, whose copies must not bring them back.
-    pub authors: StateVector,
+pub struct Tombstone {
+    /// The current generation: the number of the last deletion, or 0.
+    pub generation: i64,
+    /// The units that the deleted documents had. Their clients' copies are recognised by them.
+    pub units: StateVector,
 }
 
-impl Grave {
-    /// Checks that an update is valid, and not from a deleted document. Returns whether it inserts anything.
+impl Tombstone {
+    /// Returns whether a generation has not been deleted. Old tombstones are dropped, so it may be a later one than this.
+    pub fn is_current(&self, generation: i64) -> bool {
+        generation >= self.generation
+    }
+
+    /// Checks that an update is valid, and has no author of a deleted document. Returns whether it inserts anything. This is
+    /// the rule for commands that name no generation.
     pub fn check(&self, update: &[u8]) -> Result<bool, DocumentsError> {
         let authors =
             authors(update).map_err(|error| DocumentsError::Malformed(error.to_string()))?;
         if authors
             .iter()
-            .any(|author| self.authors.0.contains_key(author))
+            .any(|author| self.units.0.contains_key(author))
         {
             return Err(DocumentsError::Deleted);
         }
@@ -66,16 +72,16 @@ impl Grave {
     }
 }
 
-pub fn grave(reader: Reader<'_>, name: &str) -> Result<Grave, SqlError> {
+pub fn tombstone(reader: Reader<'_>, name: &str) -> Result<Tombstone, SqlError> {
     let sql = "SELECT number, authors FROM document_graves WHERE name = ?1";
-    let grave = reader.first(sql, [name], |row| {
-        let authors = StateVector::decode(&row.get::<_, Vec<u8>>(1)?).expect("it was written here");
-        Ok(Grave {
-            number: row.get(0)?,
-            authors,
+    let tombstone = reader.first(sql, [name], |row| {
+        let units = StateVector::decode(&row.get::<_, Vec<u8>>(1)?).expect("it was written here");
+        Ok(Tombstone {
+            generation: row.get(0)?,
+            units,
         })
     });
-    Ok(grave?.unwrap_or_default())
+    Ok(tombstone?.unwrap_or_default())
 }
 
 /// Returns the merged state, which is empty if there is none.

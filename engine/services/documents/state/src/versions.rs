@@ -5,7 +5,7 @@ use crate::{
     command::{MAX_VERSION_BYTES, MAX_VERSIONS},
     store::{self, Encoded},
 };
-use holdfast_crdt::StateVector;
+use holdfast_crdt::{StateVector, merge_updates};
 use holdfast_merge::is_active;
 use holdfast_tables::{Change, Fault, Reader, SqlError, params};
 use holdfast_units::time;
@@ -83,6 +83,32 @@ pub(crate) fn keep_automatic(
     for old in automatic.skip(max_versions.saturating_sub(1) as usize) {
         remove(change, name, &old.version)?;
     }
+    Ok(())
+}
+
+/// Adds edits that arrived after their generation was deleted to a version, from which a user can recover them.
+pub(crate) fn keep_unmerged(
+    change: &Change<'_>,
+    name: &str,
+    generation: i64,
+    updates: &[&[u8]],
+) -> Result<(), SqlError> {
+    let version = format!("unmerged/{generation}");
+    let earlier = read(**change, name, &version)?.map(|encoded| encoded.state);
+    let all = earlier
+        .as_deref()
+        .into_iter()
+        .chain(updates.iter().copied());
+    let state = merge_updates(all).expect("the accepting node has decoded each update");
+    change.execute(
+        "INSERT OR REPLACE INTO document_versions (name, version, kept_at, state) VALUES (?1, ?2, ?3, ?4)",
+        params![name, version, change.time().as_nanos().cast_signed(), state],
+    )?;
+    tracing::warn!(
+        document = name,
+        version,
+        "edits of a deleted document were saved as a version instead of being merged"
+    );
     Ok(())
 }
 

@@ -43,3 +43,8 @@ fn providers_sync_with_tokens_and_feed_versions_webhook_and_search() {
 fn tiptap_editors_keep_saved_edits_through_a_partition_and_a_crash() {
     run("tiptap.mjs", &["HOLDFAST_PLAYWRIGHT"], &["chromium"]);
 }
+
+#[test]
+fn hocuspocus_4_sees_the_same_as_with_its_own_server() {
+    run("hocuspocus.mjs", &["HOLDFAST_HOCUSPOCUS"], &[]);
+}

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { createHmac } from "node:crypto";
+import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { text as readText } from "node:stream/consumers";
@@ -99,6 +100,19 @@ const brief = new WebSocketPolyfill(`${url}/team/plan?token=${await issue("team/
 let closeCode;
 brief.on("close", (code) => (closeCode = code)).on("error", () => (closeCode = 1008));
 
+// A revocation ends the connections of one user, who may get a new token afterwards.
+const connect = async (token) => {
+  const socket = new WebSocketPolyfill(`${url}/team/plan?token=${token}`);
+  const ended = new Promise((done) => socket.on("close", done).on("error", () => done("rejected")));
+  await Promise.race([once(socket, "message").catch(() => {}), ended]);
+  return { socket, ended };
+};
+const revokedToken = await issue("team/plan", "joe");
+const revoked = await connect(revokedToken);
+assert.equal((await node.request("DELETE", "/v1/document-tokens/team/plan?user=joe")).status, 204);
+assert.equal(await (await connect(revokedToken)).ended, "rejected");
+const renewed = await connect(await issue("team/plan", "joe"));
+
 // Automatic versions name their authors, and a restore reaches the open editors.
 const history = async () => (await get("/v1/document-history/team/plan")).versions;
 const latest = await until("a version has the last edit", async () => (await history()).find(({ authors }) => authors.includes("eve")));
@@ -136,4 +150,6 @@ const feed = await get("/v1/document-changes");
 assert.deepEqual(feed.changes.map(({ name }) => name), ["copy", "team/notes", "team/plan"]);
 assert.deepEqual((await get(`/v1/document-changes?after=${feed.position}`)).changes, []);
 assert.equal(await until("the token has expired", () => closeCode), 1008);
+assert.equal(await revoked.ended, 1008);
+assert.equal(renewed.socket.readyState, WebSocketPolyfill.OPEN);
 process.exit(0);

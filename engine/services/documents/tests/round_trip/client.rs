@@ -43,6 +43,7 @@ pub fn request(port: u16, method: &str, path: &str, body: &str) -> (u16, Value) 
 pub struct Editor {
     stream: BufReader<TcpStream>,
     pub copy: Document,
+    pub received_bytes: usize,
 }
 
 impl Editor {
@@ -66,6 +67,7 @@ impl Editor {
         Editor {
             stream,
             copy: Document::default(),
+            received_bytes: 0,
         }
     }
 
@@ -108,6 +110,19 @@ impl Editor {
         }
     }
 
+    /// Waits for the node's second sync step. Returns the close code if the node disconnects instead.
+    pub fn await_sync(&mut self) -> Result<(), u16> {
+        const CLOSE: u8 = 0x88;
+        loop {
+            let is_close = self.stream.fill_buf().unwrap()[0] == CLOSE;
+            match self.receive()[..] {
+                [high, low, ..] if is_close => return Err(u16::from_be_bytes([high, low])),
+                [0, 1, ..] => return Ok(()),
+                _ => {}
+            }
+        }
+    }
+
     /// Returns once the node reports that the edits so far are saved.
     pub fn await_saved(&mut self) {
         const SAVE_STATUS: [u8; 3] = [102, 1, 0];
@@ -145,6 +160,7 @@ impl Editor {
             127 => number(read(8)),
             length => length.into(),
         };
+        self.received_bytes += length;
         read(length)
     }
 }

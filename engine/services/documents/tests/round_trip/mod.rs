@@ -1,6 +1,6 @@
 //! Whatever is written through one protocol is readable through all others.
 
-mod client;
+pub mod client;
 mod generate;
 
 use client::{Editor, request};
