@@ -52,6 +52,7 @@ const ALL: &[&dyn Scenario] = &[
     &raft_kv::RaftKv,
     &clocks::Clocks,
     &documents::Documents,
+    &documents::DocumentLifecycle,
     &segments::SegmentFiles,
     &flags::Flags,
     &groups::Groups,

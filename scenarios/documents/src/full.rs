@@ -56,6 +56,7 @@ pub(super) const MARKS: &[&str] = &[
     "change-acknowledged",
     "change-unknown",
     "document-deleted",
+    "draft-withdrawn",
     "edited-offline",
     "long-text-pasted",
     "reported-saved",

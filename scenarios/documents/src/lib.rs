@@ -6,11 +6,15 @@
 //! At the end, every replica has every edit. Their encodings must then be byte-identical, and the array must contain
 //! exactly the numbers that were inserted and not deleted.
 
+mod drafts;
 #[doc(hidden)]
 pub mod full;
+mod lifecycle;
 mod visitors;
 
 pub use holdfast_documents_fast_lane::*;
+#[doc(hidden)]
+pub use lifecycle::DocumentLifecycle;
 
 use holdfast_crdt::Mutant;
 use holdfast_documents_fast_lane as fast;

@@ -1,5 +1,5 @@
-//! The worker of this crate's scenario.
+//! The worker of this crate's scenarios.
 
-use holdfast_documents_scenario::{CATALOG, Documents};
+use holdfast_documents_scenario::{CATALOG, DocumentLifecycle, Documents};
 
-holdfast_harness::worker!(&[&Documents], CATALOG.services);
+holdfast_harness::worker!(&[&Documents, &DocumentLifecycle], CATALOG.services);

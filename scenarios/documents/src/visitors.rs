@@ -1,7 +1,12 @@
 //! Visitors: clients that make one edit at any node, wait until it is reported as saved, and never return. Nothing but the nodes can
 //! preserve their edits. One of their documents is deleted again and again, and its content must not return.
+//!
+//! The [`drafts`] run beside them.
 
-use super::full::{ATTEMPT, NOTES, message, read};
+use super::{
+    drafts::{self, Drafts},
+    full::{ATTEMPT, NOTES, message, read},
+};
 use futures_util::{SinkExt, StreamExt};
 use holdfast_crdt::{Any, Document, Reader, StateVector};
 use holdfast_harness::cluster::{
@@ -17,8 +22,8 @@ use std::{collections::BTreeSet, net::SocketAddr};
 use tokio_tungstenite::{client_async, tungstenite::Message};
 
 const VISITORS: u32 = 3;
-/// One more deletes the document.
-pub(super) const CLIENTS: u32 = VISITORS + 1;
+/// One more deletes the document, and one writes drafts.
+pub(super) const CLIENTS: u32 = VISITORS + 2;
 const SCRATCH: &str = "scratch";
 /// The array into which visitors insert.
 const VISITS: &str = "visits";
@@ -32,6 +37,7 @@ const FIRST_AUTHOR: u64 = 1000;
 pub(super) struct Visits {
     saved: BTreeSet<u64>,
     deleted: BTreeSet<u64>,
+    drafts: Drafts,
 }
 
 /// Runs the clients until the journals have been committed.
@@ -44,9 +50,11 @@ pub(super) async fn run(world: &World) -> Visits {
     };
     let visitors = Vec::from_iter((0..VISITORS).map(visitor));
     let outside = world.clone();
-    let deleted = world
-        .client("deleter", move |host| delete(outside, host))
-        .await;
+    let deleter = world.client("deleter", move |host| delete(outside, host));
+    let outside = world.clone();
+    let drafter = world.client("drafter", move |host| drafts::write(outside, host));
+    let deleted = deleter.await;
+    let mut drafts = drafter.await.unwrap_or_default();
 
     let mut saved = Vec::new();
     for visitor in visitors {
@@ -58,7 +66,9 @@ pub(super) async fn run(world: &World) -> Visits {
             .as_ref()
             .is_none_or(|copies| copies.have_survived(world))
     });
+    drafts.retain_durable(world);
     Visits {
+        drafts,
         saved: saved.into_iter().map(|(value, _)| value).collect(),
         deleted: deleted.unwrap_or_default(),
     }
@@ -191,6 +201,7 @@ impl Visits {
             ));
         }
 
+        self.drafts.check(host, node).await?;
         let found = values(read(host, node, SCRATCH).await?.get(VISITS));
         match found.iter().find(|value| self.deleted.contains(value)) {
             Some(value) => Err((

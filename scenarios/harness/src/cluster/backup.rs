@@ -34,19 +34,23 @@ pub(super) async fn verify(operator: &Operator, node: u32) -> Result<FaultEffect
 
 /// Replaces the cluster with one that is restored from a new backup. The scenario's final checks then run on that.
 pub(super) async fn restore_cluster(operator: &Operator, node: u32) -> Result<(), Violation> {
-    let world = &operator.world;
     let goal = format!("take a backup from {}", name(node));
     let (_, bytes) = operator.retry(&goal, || take(operator, node)).await?;
+    replace_cluster(operator, node, &bytes, operator.world.plan().seed | 1).await
+}
 
-    operator.note(
-        "restore",
-        node,
-        "erases all disks and restores a new backup on",
-    );
+/// Restores a backup on one node, and adds the others to it with empty disks.
+pub(super) async fn replace_cluster(
+    operator: &Operator,
+    node: u32,
+    backup: &[u8],
+    data_id: u64,
+) -> Result<(), Violation> {
+    let world = &operator.world;
+    operator.note("restore", node, "erases all disks and restores a backup on");
     operator.nodes().for_each(|other| world.lose_disk(other));
-    let data_id = world.plan().seed | 1;
     world.disk(node, |disk| {
-        let restored = restore_to(operator, disk, &bytes, node, data_id);
+        let restored = restore_to(operator, disk, backup, node, data_id);
         // A restore that has returned is durable.
         disk.power_cut();
         restored

@@ -9,11 +9,13 @@ mod key_rotation;
 pub mod local;
 pub mod minority;
 mod operator;
+mod procedures;
 mod process;
 
 pub use audit::check_audit_trail;
 pub use key_rotation::{KeyRotation, NEW_KEY, OLD_KEY};
 pub use operator::operate;
+pub use procedures::Procedures;
 pub use process::SCRUB_INTERVAL;
 pub use process::{Life, Process, start_processes};
 

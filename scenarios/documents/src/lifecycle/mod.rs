@@ -1,0 +1,166 @@
+//! `document-lifecycle`: documents are deleted, created again and restored, and tokens are revoked, while a part of the
+//! cluster is cut off.
+//!
+//! Each seed takes one story in turn, and draws its circumstances. There are no other faults, so every result is known.
+
+mod client;
+mod deletes;
+mod leaderless;
+mod restores;
+mod tokens;
+
+use client::Users;
+use holdfast_documents::{DocumentsSection, LifecycleMutant};
+use holdfast_harness::{
+    FullLane, Outcome, Planted, Run, Scenario,
+    Switch::OfScenario,
+    cluster,
+    events::{EventMenu, remove_faults},
+    expect::Checked,
+    record::own_bug,
+    zoo,
+};
+use holdfast_planted::minority;
+use holdfast_record::worker::ScenarioInfo;
+use holdfast_runtime::{BaseConfig, ServiceList};
+use holdfast_sim::{
+    draw::{Domain, Draws},
+    full::World,
+    plan::FaultPlan,
+};
+
+/// The scenario.
+#[doc(hidden)]
+pub struct DocumentLifecycle;
+
+const NAME: &str = "document-lifecycle";
+const SECOND: u64 = 1_000_000_000;
+/// The stories. Consecutive seeds take them in turn.
+const MARKS: &[&str] = &["deleted", "leaderless", "restored", "revoked"];
+/// The number of the planted bug in the replicas. Those of the service have lower ones.
+const ENTRIES_NOT_SHARED: u8 = 100;
+
+const MUTANTS: [LifecycleMutant; 4] = [
+    LifecycleMutant::EditsMergedSingly,
+    LifecycleMutant::CopyNotChecked,
+    LifecycleMutant::FeedIgnoresRestore,
+    LifecycleMutant::IssuerNotChecked,
+];
+
+const BUGS: &[Planted] = zoo! {
+    "document-lifecycle" Full {
+        "Y13" "edits-merged-singly" "holdfast-documents" OfScenario(LifecycleMutant::EditsMergedSingly as u8),
+            "this project: \"pay 100 euros\" became \"pay 1000 euros\" after a partition",
+            "a merge keeps the insertions of a deleted generation, and drops its deletions";
+        "Y14" "copy-not-checked" "holdfast-documents" OfScenario(LifecycleMutant::CopyNotChecked as u8),
+            "this project: Hocuspocus sends queued updates before its whole state",
+            "an offline client's edit brings a deleted document back";
+        "Y15" "committed-entries-not-shared" "holdfast-replica" OfScenario(ENTRIES_NOT_SHARED),
+            "this project: only uncommitted edits were exchanged without a leader",
+            "two connected nodes stay apart if one has missed a committed edit";
+        "Y16" "feed-ignores-restore" "holdfast-documents" OfScenario(LifecycleMutant::FeedIgnoresRestore as u8),
+            "this project: a restore takes the numbers of updates back",
+            "a follower of the change feed misses the edits after a restore";
+        "Y17" "issuer-not-checked" "holdfast-documents" OfScenario(LifecycleMutant::IssuerNotChecked as u8),
+            "this project: a revoked key issued tokens on a partitioned node",
+            "a token outlives the API key that issued it";
+    }
+};
+
+static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 32,
+    marks: MARKS,
+    clients: 1,
+    faults: plan,
+    events: EventMenu::NONE,
+    max_clock_error_ns: Some(SECOND),
+    simulate: |world, run| Box::pin(simulate(world, run)),
+};
+
+impl Scenario for DocumentLifecycle {
+    fn info(&self) -> ScenarioInfo {
+        ScenarioInfo {
+            name: NAME.to_owned(),
+            description:
+                "documents through deletes, restores and revocations, while nodes are cut off"
+                    .to_owned(),
+            finds: [
+                "edits that are merged in part",
+                "deleted documents that return",
+            ]
+            .map(str::to_owned)
+            .to_vec(),
+            lanes: vec![FULL.info()],
+        }
+    }
+
+    fn planted(&self) -> &'static [Planted] {
+        BUGS
+    }
+
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&FULL)
+    }
+
+    fn run(&self, run: &Run) -> Outcome {
+        FULL.run(run, &[])
+    }
+}
+
+fn plan(seed: u64) -> FaultPlan {
+    let mut menu = cluster::menu(NAME, 30 * SECOND, 60 * SECOND);
+    menu.node_counts = vec![3, 5];
+    let mut plan = FaultPlan::draw(seed, &menu);
+    remove_faults(&mut plan);
+    plan
+}
+
+async fn simulate(world: World, run: Run) -> u64 {
+    let not_shared = [minority::Mutant::CommittedEntriesNotShared];
+    let planted = cluster::plant(own_bug(&run, &MUTANTS, |bug| bug as u8)).with(own_bug(
+        &run,
+        &not_shared,
+        |_| ENTRIES_NOT_SHARED,
+    ));
+    let seed = world.plan().seed;
+    let mut draws = Draws::new(seed, Domain::Workload, 0);
+    let compacts_often = draws.chance(0.5);
+    cluster::start(&world, planted, move |_, config| {
+        // The time bounds hold for the default timeouts and budgets.
+        config.raft = BaseConfig::default().raft;
+        config.limits.request_memory_bytes = None;
+        if compacts_often {
+            (config.raft.snapshot_entries, config.raft.keep_entries) = (16, 4);
+        }
+        config.has_auth = true;
+        config.set_services(ServiceList::new(&crate::CATALOG).with(DocumentsSection::default()));
+    });
+
+    // A plan that was edited or shrunk may have too few nodes for a partition.
+    if world.plan().nodes < 3 {
+        return 0;
+    }
+    let story = MARKS[(seed % MARKS.len() as u64) as usize];
+    world.mark(story);
+    let outside = world.clone();
+    let client = world.client("client", move |host| async move {
+        let users = Users::new(&outside, &host);
+        if let Err(violation) = perform(story, &users, &mut draws).await {
+            outside.report(violation);
+        }
+        users.heal();
+        users.operations()
+    });
+    client.await.unwrap_or(0)
+}
+
+async fn perform(story: &str, users: &Users, draws: &mut Draws) -> Checked {
+    users.await_cluster().await?;
+    match story {
+        "deleted" => deletes::run(users, draws).await,
+        "leaderless" => leaderless::run(users, draws).await,
+        "restored" => restores::run(users, draws).await,
+        _ => tokens::run(users, draws).await,
+    }
+}
