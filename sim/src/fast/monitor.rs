@@ -181,7 +181,12 @@ impl Monitor {
 /// Returns whether a message is between replicas without a leader. The models ignore those, and the safety checks judge their effect.
 fn is_catch_up(message: &Message) -> bool {
     match message {
-        Message::Raft(raft) => raft.term == 0 && !message.is_about_group(),
+        // A replica that has never had a term rejects votes with term 0.
+        Message::Raft(raft) => {
+            raft.term == 0
+                && !message.is_about_group()
+                && !matches!(raft.body, Body::VoteReply { .. })
+        }
         Message::SnapshotChunk { term, .. } => *term == 0,
         Message::SnapshotReceived { .. } => false,
     }
