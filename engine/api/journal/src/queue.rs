@@ -21,6 +21,16 @@ impl Pending {
     pub fn follows(&self, merged: u64) -> bool {
         self.entry.sequence > merged && self.run_start <= merged + 1
     }
+
+    /// Creates an entry outside a journal. `previous` is the actor's preceding write, if the node holds it.
+    #[doc(hidden)]
+    pub fn new(entry: Entry, position: u64, previous: Option<&Pending>) -> Pending {
+        Pending {
+            run_start: previous.map_or(entry.sequence, |previous| previous.run_start),
+            entry,
+            position,
+        }
+    }
 }
 
 /// Invariant: each write of an actor up to [`held`](Queue::held) is either in the queue or committed.
