@@ -3,6 +3,7 @@
 use crate::{
     Clocks, ClocksError, Command, Event, Outcome, SERVICE_NAME, Stored,
     conditional::Conditional,
+    counters::CounterDeletes,
     events::{self, Place},
     extended::Extended,
     journal::JournalWrites,
@@ -56,11 +57,13 @@ const DEFINITION: Service = Service {
             .with(Conditional(clocks))
             .with(Merger::<JournalWrites>::new(planted.get()))
             .with(Extended)
+            .with(CounterDeletes(clocks))
             .coupled(&[
                 SERVICE_NAME,
                 Conditional::SCHEMA.name,
                 JournalWrites::SCHEMA.name,
                 Extended::SCHEMA.name,
+                CounterDeletes::SCHEMA.name,
             ])
     }),
     begin: Some(keys::Keys::begin),

@@ -3,7 +3,8 @@
 use crate::{
     Stored, Values,
     api::to_problem,
-    journal::{self, JournalWrites},
+    fold::{Fold, FoldCache, KeyState},
+    journal::JournalWrites,
     merge::Write,
     service::{check_limits, check_name, check_value},
 };
@@ -12,15 +13,16 @@ use holdfast_api::{
     launch::{Launcher, StartContext, Step},
 };
 use holdfast_causality::Clock;
-use holdfast_journal::{Journal, Pending, Quorum};
-use holdfast_tables::{CallError, Reader, SqlError};
-use std::sync::Arc;
+use holdfast_journal::{Journal, Quorum};
+use holdfast_tables::{CallError, Reader};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 /// This node's access to the keys.
 #[derive(Clone)]
 pub(crate) struct Keys {
     backend: Arc<Backend>,
     pub journal: Journal,
+    cache: Arc<Mutex<FoldCache>>,
 }
 
 /// Starts the journal of the service.
@@ -30,8 +32,14 @@ pub struct ClocksLauncher;
 impl Launcher for ClocksLauncher {
     fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {
         Box::pin(async move {
-            let journal = Keys::of(&context.dispatcher.parts).journal.clone();
-            journal.start::<JournalWrites>(context).await;
+            let keys = Keys::of(&context.dispatcher.parts).clone();
+            keys.journal.start::<JournalWrites>(context).await;
+            context.spawn("clocks-cache", async move {
+                let mut progress = keys.journal.progress();
+                while progress.changed().await.is_ok() {
+                    keys.trim_cache();
+                }
+            });
             Ok(())
         })
     }
@@ -43,6 +51,7 @@ impl Keys {
         node.parts.insert(Keys {
             backend: node.backend.clone(),
             journal,
+            cache: Arc::default(),
         });
     }
 
@@ -50,41 +59,70 @@ impl Keys {
         parts.get().expect("the service has begun")
     }
 
-    /// Runs `read` on the tables and the key's pending writes. They include every write that as many nodes have stored as, added to
+    fn cache(&self) -> MutexGuard<'_, FoldCache> {
+        self.cache.lock().expect("no panic under this lock")
+    }
+
+    /// Drops the cached keys whose writes are committed.
+    fn trim_cache(&self) {
+        let committed = self.journal.progress().borrow().committed;
+        self.cache().drop_committed(committed);
+    }
+
+    /// Reads a key from the tables and its pending writes. They include every write that as many nodes have stored as, added to
     /// this quorum, exceed the number of members. A read of exactly a majority sees only committed writes, and is linearizable.
-    pub async fn read<T: Send + 'static>(
-        &self,
-        key: &str,
-        quorum: Quorum,
-        read: fn(Reader<'_>, &str, &[Pending]) -> Result<T, SqlError>,
-    ) -> Result<T, Problem> {
+    pub async fn read(&self, key: &str, quorum: Quorum) -> Result<KeyState, Problem> {
         let (nodes, majority) = (
             self.journal.count(quorum),
             self.journal.count(Quorum::Majority),
         );
-        let mut pending = Vec::new();
-        if nodes != majority || quorum == Quorum::Nodes(1) {
-            // Members that do not support journals do not respond, and have no pending writes.
-            let is_legacy = nodes > 1 && !self.journal.serves(quorum).await;
-            self.journal
-                .synchronize(if is_legacy { 1 } else { nodes })
-                .await?;
-            pending = self.journal.pending(key, 0);
-        }
-
         let consistency = if nodes >= majority && quorum != Quorum::Nodes(1) {
             Consistency::Linearizable
         } else {
             Consistency::Stale
         };
+        if nodes == majority && quorum != Quorum::Nodes(1) {
+            let key = key.to_owned();
+            let read = move |reader: Reader<'_>| KeyState::read(&reader, &key);
+            return self.backend.read_tables(consistency, read).await;
+        }
+
+        // Members that do not support journals do not respond, and have no pending writes.
+        let is_legacy = nodes > 1 && !self.journal.serves(quorum).await;
+        self.journal
+            .synchronize(if is_legacy { 1 } else { nodes })
+            .await?;
+        let fold = self.fold(key, consistency).await?;
+        let state = self.cache().update(key, fold);
+        // Its writes may have been committed during the read.
+        self.trim_cache();
+        Ok(state)
+    }
+
+    /// Applies the key's pending writes to its committed state, starting from the cached result if that is still valid.
+    async fn fold(&self, key: &str, consistency: Consistency) -> Result<Fold, Problem> {
+        let cached = self.cache().get(key);
+        if let Some(cached) = cached {
+            let pending = self.journal.pending(key, cached.position());
+            let key = key.to_owned();
+            let resume = move |reader: Reader<'_>| cached.resume(&reader, &key, &pending);
+            if let Some(fold) = self.backend.read_tables(consistency, resume).await? {
+                return Ok(fold);
+            }
+        }
+
+        let pending = self.journal.pending(key, 0);
         let key = key.to_owned();
-        self.backend
-            .read_tables(consistency, move |reader| read(reader, &key, &pending))
-            .await
+        let read = move |reader: Reader<'_>| Fold::new(&reader, &key, &pending);
+        self.backend.read_tables(consistency, read).await
     }
 
     pub async fn values(&self, key: &str, quorum: Quorum) -> Result<Values, Problem> {
-        self.read(key, quorum, journal::values).await
+        Ok(self.read(key, quorum).await?.values)
+    }
+
+    pub async fn counter(&self, key: &str, quorum: Quorum) -> Result<Option<i64>, Problem> {
+        Ok(self.read(key, quorum).await?.counter)
     }
 
     /// Fails unless the log can take a write with this context. Replacing a pending write needs a tombstone, which older versions lack.

@@ -6,6 +6,8 @@
 
 pub mod api;
 mod compat;
+#[doc(hidden)]
+pub mod fold;
 mod journal;
 mod keys;
 pub mod riak;
@@ -17,5 +19,6 @@ pub use mutant::Mutant;
 pub use service::Clocks;
 
 use holdfast_clocks_state::{
-    SERVICE_NAME, command, conditional, events, extended, merge, mutant, service,
+    SERVICE_NAME, command, conditional, counters, events, extended, merge, mutant, rules, service,
+    storage,
 };

@@ -9,8 +9,9 @@ use crate::{
     Clocks, Command, Stored, Values,
     api::{READS, WRITES, to_problem},
     conditional::{Conditional, ConditionalCommand, ConditionalError, Precondition, tag},
+    fold::KeyState,
     keys::Keys,
-    service::{MAX_KEYS, keys},
+    service::{MAX_KEYS, keys_and_counters},
 };
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_api::{
@@ -253,14 +254,14 @@ async fn found(
     })
 }
 
-/// Lists the keys of a bucket.
+/// Lists the keys of a bucket, including those of counters.
 async fn list(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     check_options(&call, options::OF_KEY_LISTS)?;
     let (bucket, _) = parts(&call)?;
     let (mut names, mut after) = (Vec::new(), bucket.clone());
     loop {
         let from = after.clone();
-        let read = move |reader: Reader<'_>| keys(reader, &from, MAX_KEYS);
+        let read = move |reader: Reader<'_>| keys_and_counters(reader, &from, MAX_KEYS);
         let found = call
             .backend
             .read_tables(Consistency::Linearizable, read)
@@ -282,7 +283,8 @@ async fn list_buckets(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     check_options(&call, options::OF_BUCKET_LISTS)?;
     let read = |reader: Reader<'_>| {
         reader.all(
-            "SELECT DISTINCT substr(name, 1, instr(name, '/') - 1) AS bucket FROM clock_keys
+            "SELECT DISTINCT substr(name, 1, instr(name, '/') - 1) AS bucket
+             FROM (SELECT name FROM clock_keys UNION ALL SELECT name FROM clock_counters)
              WHERE instr(name, '/') > 1 ORDER BY bucket",
             [],
             |row| row.get::<_, String>(0),
@@ -530,7 +532,8 @@ async fn put(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     Ok(answered)
 }
 
-/// Deletes the values that the client has read, or all current values if it sends no context.
+/// Deletes the values that the client has read, or all current values if it sends no context. An unconditional delete that names no
+/// values also deletes the key's counter.
 async fn delete(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let name = name(&call)?;
     let mut query = Query::parse(call.head.uri.query())?;
@@ -543,16 +546,24 @@ async fn delete(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         Keys::of(call.parts).read_before(options.write)
     };
 
-    let found = found(&call, &name, read, &options).await?;
+    let keys = Keys::of(call.parts);
     let context = options::vclock(&call.head.headers, &VCLOCK, &name)?;
-    write(
-        &call,
-        &name,
-        (context.unwrap_or_else(|| found.context()), None),
-        &options,
-    )
-    .await?;
-    let status = match found.values().is_empty() {
+    let is_whole_key = context.as_ref().is_none_or(Clock::is_empty)
+        && options::preconditions(&call.head.headers, &name)?.is_empty();
+    // The journal comes first: an increment that leaves it in between is then in the tables.
+    let is_pending = is_whole_key && counters::is_pending(keys, &name).await?;
+    let KeyState { values, counter } = keys.read(&name, read).await?;
+    let context = context.unwrap_or_else(|| values.context());
+    if is_pending || (is_whole_key && counter.is_some()) {
+        counters::delete(&call, name, context, options.write).await?;
+        return Ok(response(
+            Response::builder().status(StatusCode::NO_CONTENT),
+            "",
+        ));
+    }
+
+    write(&call, &name, (context, None), &options).await?;
+    let status = match values.values().is_empty() {
         true => StatusCode::NOT_FOUND,
         false => StatusCode::NO_CONTENT,
     };

@@ -418,6 +418,10 @@ fn small_quorums_work_in_a_minority_and_merge_later() {
         5
     );
 
+    let refused = send(far, "DELETE /buckets/shop/keys/sold", "");
+    assert_eq!(refused.status, 400, "the bucket's default");
+    assert!(refused.text().contains("`w=quorum`"), "{}", refused.text());
+
     // The other node has copies of everything that this one has acknowledged.
     nodes[0].kill();
     nodes[2..].iter_mut().for_each(Engine::restart);
@@ -428,6 +432,17 @@ fn small_quorums_work_in_a_minority_and_merge_later() {
     assert!(
         ["near\nfar\n", "far\nnear\n"].contains(&values.as_str()),
         "{values}"
+    );
+
+    // A delete includes the increments that its node has acknowledged.
+    send(far, "POST /buckets/shop/counters/sold", "1");
+    assert_eq!(
+        send(far, "DELETE /buckets/shop/keys/sold?w=quorum", "").status,
+        204
+    );
+    assert_eq!(
+        send(far, "GET /buckets/shop/counters/sold?r=1", "").status,
+        404
     );
 }
 
@@ -459,4 +474,38 @@ fn a_bucket_without_siblings_keeps_the_last_value() {
     assert_eq!(props("DELETE", "").status, 204);
     lamp(engine.port, "PUT", &[], "fourth");
     assert_eq!(lamp(engine.port, "GET", &[], "").status, 300);
+}
+
+#[test]
+fn counters_are_listed_and_deleted() {
+    let Some(engine) = Engine::start("clocks-counters") else {
+        return;
+    };
+    let send = |line: &str, body: &str| request(engine.port, line, &[PLAIN], body.as_bytes());
+    let keys = || parsed(&send("GET /buckets/shop/keys?keys=true", ""))["keys"].clone();
+    let buckets = || parsed(&send("GET /buckets?buckets=true", ""))["buckets"].clone();
+    let counter = |key: &str| send(&format!("GET /buckets/shop/counters/{key}"), "");
+    send("POST /buckets/shop/counters/sold", "5");
+    assert_eq!((keys(), buckets()), (json!(["sold"]), json!(["shop"])));
+
+    // A vector clock names values, so the key's counter stays.
+    send("POST /buckets/shop/counters/lamp", "2");
+    lamp(engine.port, "PUT", &[], "first");
+    assert_eq!(keys(), json!(["lamp", "sold"]));
+    let read = lamp(engine.port, "GET", &[], "");
+    let context = ("X-Riak-Vclock", read.header("X-Riak-Vclock"));
+    assert_eq!(lamp(engine.port, "DELETE", &[context], "").status, 204);
+    assert_eq!(counter("lamp").text(), "2");
+
+    lamp(engine.port, "PUT", &[], "second");
+    assert_eq!(lamp(engine.port, "DELETE", &[], "").status, 204);
+    assert_eq!(lamp(engine.port, "GET", &[], "").status, 404);
+    assert_eq!(counter("lamp").status, 404);
+
+    for status in [204, 404] {
+        assert_eq!(send("DELETE /buckets/shop/keys/sold", "").status, status);
+    }
+    assert_eq!((keys(), buckets()), (json!([]), json!([])));
+    send("POST /buckets/shop/counters/sold", "1");
+    assert_eq!(counter("sold").text(), "1");
 }

@@ -49,3 +49,8 @@ made.store()
 assert sorted(shop.get_keys()) == sorted(["raw", made.key])
 shop.delete("raw")
 assert not shop.get("raw").exists
+site = client.bucket("site")
+site.update_counter("visits", 3)
+assert site.get_counter("visits") == 3 and site.get_keys() == ["visits"]
+site.delete("visits")
+assert site.get_counter("visits") is None and site.get_keys() == []

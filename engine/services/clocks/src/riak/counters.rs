@@ -3,15 +3,20 @@
 use super::{Options, name, options, response};
 use crate::{
     api::{READS, to_problem},
+    counters::{CounterDeletes, DeleteCounter},
     extended::{self, Extended, ExtendedCommand},
-    journal,
     keys::Keys,
     merge::Write,
     service::check_name,
 };
-use holdfast_api::{Problem, Query, ReplyBody, table::Call};
+use holdfast_api::{Problem, ProblemKind, Query, ReplyBody, table::Call};
+use holdfast_causality::Clock;
 use holdfast_journal::Quorum;
 use http::{Response, StatusCode, header};
+use std::time::Duration;
+
+/// The time for which a delete waits for the commit of this node's increments.
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 fn reply(counter: Option<i64>) -> Response<ReplyBody> {
     let builder = Response::builder().header(header::CONTENT_TYPE, "text/plain");
@@ -26,9 +31,7 @@ pub async fn get(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let Options { read, .. } = Options::take(&call, &mut query).await?;
     options::finish(call.head, query, options::OF_OBJECTS)?;
     Ok(reply(
-        Keys::of(call.parts)
-            .read(&name(&call)?, read, journal::counter)
-            .await?,
+        Keys::of(call.parts).counter(&name(&call)?, read).await?,
     ))
 }
 
@@ -60,12 +63,10 @@ pub async fn increment(mut call: Call<'_>) -> Result<Response<ReplyBody>, Proble
 
     let (keys, caller) = (Keys::of(call.parts), call.caller(&body)?);
     let counter = if keys.journal.serves(write).await && caller.idempotency.is_none() {
-        let before = keys
-            .read(&key, keys.read_before(write), journal::counter)
-            .await?;
+        let before = keys.counter(&key, keys.read_before(write)).await?;
         extended::add(before, increment).map_err(to_problem)?;
         keys.append(&key, &Write::Count(increment), write).await?;
-        keys.read(&key, Quorum::Nodes(1), journal::counter).await?
+        keys.counter(&key, Quorum::Nodes(1)).await?
     } else {
         let proposed = call
             .backend
@@ -81,4 +82,45 @@ pub async fn increment(mut call: Call<'_>) -> Result<Response<ReplyBody>, Proble
         Response::builder().status(StatusCode::NO_CONTENT),
         "",
     ))
+}
+
+/// Returns whether this node holds increments of the key that are not committed yet.
+pub async fn is_pending(keys: &Keys, key: &str) -> Result<bool, Problem> {
+    Ok(keys.journal.last_pending(key).is_some()
+        && keys.counter(key, Quorum::Nodes(1)).await?.is_some())
+}
+
+/// Deletes a counter, and the key's values that `context` covers.
+pub async fn delete(
+    call: &Call<'_>,
+    key: String,
+    context: Clock<u64>,
+    quorum: Quorum,
+) -> Result<(), Problem> {
+    // A delete does not commute with increments, so the log must order it.
+    let keys = Keys::of(call.parts);
+    if keys.journal.count(quorum) != keys.journal.count(Quorum::Majority) {
+        return Err(Problem::bad_request(
+            "the key has a counter, which can be deleted only with `w=quorum`: change `w`, `dw`, `pw`, `rw` or \
+             `node_confirms`, or the bucket's property of that name",
+        ));
+    }
+
+    // Increments that this node has acknowledged or shown must not come back.
+    if let Some(last) = keys.journal.last_pending(&key) {
+        let committed = keys.journal.committed(last.position);
+        let waited = call.backend.host.timeout(COMMIT_TIMEOUT, committed).await;
+        waited.map_err(|_| {
+            let detail = "the counter was not deleted, because this node's writes to it are not committed yet";
+            Problem::new(ProblemKind::Unavailable, detail)
+        })?;
+    }
+
+    keys.check_context(&context).await?;
+    let command = DeleteCounter { key, context };
+    let proposed = call
+        .backend
+        .propose_to::<CounterDeletes>(call.caller(&[])?, &command)
+        .await?;
+    proposed.outcome.map(drop).map_err(to_problem)
 }

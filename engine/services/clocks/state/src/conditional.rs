@@ -1,6 +1,6 @@
 //! Writes and deletes whose preconditions are evaluated in the log, so that only one of several concurrent writers succeeds.
 
-use crate::{Clocks, ClocksError, Command, Outcome, Values, merge::values_with_tombstones};
+use crate::{Clocks, ClocksError, Command, Outcome, Values, rules::values_with_tombstones};
 use holdfast_causality::Clock;
 use holdfast_tables::{Change, Fault, Schema, Service};
 use serde::{Deserialize, Serialize};
@@ -82,7 +82,7 @@ impl Service for Conditional {
         change: &mut Change<'_>,
         conditional: ConditionalCommand,
     ) -> Result<Outcome, Fault<ConditionalError>> {
-        let current = values_with_tombstones(**change, &conditional.key)?;
+        let current = values_with_tombstones(change, &conditional.key)?;
         let mut preconditions = conditional.preconditions.into_iter();
         if let Some(failed) = preconditions.find(|precondition| !precondition.holds(&current)) {
             return Err(Fault::Refused(ConditionalError::Failed(failed)));

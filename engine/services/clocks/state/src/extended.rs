@@ -1,7 +1,7 @@
 //! Bucket properties and counters, which need data version 19.
 
-use crate::{ClocksError, service::check_name};
-use holdfast_tables::{Change, Fault, Reader, Schema, Service, SqlError, params};
+use crate::{ClocksError, service::check_name, storage::StorageMut};
+use holdfast_tables::{Change, Fault, Reader, Schema, Service, SqlError};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -60,7 +60,7 @@ impl Service for Extended {
             }
             ExtendedCommand::Count { key, increment } => {
                 let sum = add(counter(**change, &key)?, increment).map_err(Fault::Refused)?;
-                set_counter(change, &key, sum)?;
+                change.set_counter(&key, Some(sum))?;
                 change.concerns(format!("counter {key}"));
                 Ok(Some(sum))
             }
@@ -93,9 +93,4 @@ pub fn counter(reader: Reader<'_>, key: &str) -> Result<Option<i64>, SqlError> {
         [key],
         |row| row.get(0),
     )
-}
-
-pub(crate) fn set_counter(change: &Change<'_>, key: &str, value: i64) -> Result<(), SqlError> {
-    let sql = "INSERT OR REPLACE INTO clock_counters (name, value) VALUES (?1, ?2)";
-    change.execute(sql, params![key, value]).map(drop)
 }

@@ -5,11 +5,14 @@
 
 pub mod command;
 pub mod conditional;
+pub mod counters;
 pub mod events;
 pub mod extended;
 pub mod merge;
 pub mod mutant;
+pub mod rules;
 pub mod service;
+pub mod storage;
 
 use command::{ClocksError, Command, Event, Outcome, Stored, Values};
 use mutant::Mutant;

@@ -1,15 +1,11 @@
 use crate::{
     ClocksError, Command, Event, Mutant, Outcome, SERVICE_NAME, Stored, Values,
     command::{MAX_HOSTS, MAX_KEY_BYTES, MAX_NAME_BYTES, MAX_SIBLINGS, MAX_TEXT_BYTES},
-    events, merge,
+    events, rules,
 };
 use holdfast_causality::Clock;
-use holdfast_merge::{is_active, merged};
 use holdfast_planted::planted;
 use holdfast_tables::{Change, Fault, Migration, Reader, Schema, Service, SqlError, params};
-
-/// The number of actors beyond which a key's clock is pruned. Until then, its contexts also replace the values of lagging nodes.
-const MAX_ACTORS: usize = 16;
 
 /// The state machine that applies commands to the key and event tables.
 #[derive(Clone, Copy, Debug, Default)]
@@ -85,6 +81,17 @@ pub fn keys(reader: Reader<'_>, after: &str, limit: usize) -> Result<Vec<String>
     reader.all(sql, params![after, limit as i64], |row| row.get(0))
 }
 
+/// Like [`keys`], with the keys of counters.
+pub fn keys_and_counters(
+    reader: Reader<'_>,
+    after: &str,
+    limit: usize,
+) -> Result<Vec<String>, SqlError> {
+    let sql = "SELECT name FROM clock_keys WHERE name > ?1
+               UNION SELECT name FROM clock_counters WHERE name > ?1 ORDER BY name LIMIT ?2";
+    reader.all(sql, params![after, limit as i64], |row| row.get(0))
+}
+
 fn put(
     change: &mut Change<'_>,
     key: &str,
@@ -140,39 +147,11 @@ fn keep(
     mut values: Values,
 ) -> Result<Outcome, Fault<ClocksError>> {
     change.concerns(format!("key {key}"));
-    if context.iter().any(|(actor, _)| *actor != 0) && is_active(**change, SERVICE_NAME)? {
-        merge::note_replaced(change, key, context)?;
-    }
-    store(change, key, &mut values)?;
+    rules::store_command(change, key, context, &mut values)?;
     Ok(Outcome::Key {
         values: values.values().len() as u64,
         context: values.context(),
     })
-}
-
-pub(crate) fn store(change: &Change<'_>, key: &str, values: &mut Values) -> Result<(), SqlError> {
-    // Write numbers are never reused, so a key without values needs no clock.
-    if values.values().is_empty() {
-        return change
-            .execute("DELETE FROM clock_keys WHERE name = ?1", [key])
-            .map(drop);
-    }
-
-    let context = values.context();
-    if context.iter().count() > MAX_ACTORS {
-        let stable = context
-            .iter()
-            .map(|(actor, _)| Ok((*actor, merged(**change, SERVICE_NAME, *actor)?)));
-        values.prune(&stable.collect::<Result<_, SqlError>>()?);
-    }
-    let sql = "INSERT INTO clock_keys (name, siblings) VALUES (?1, ?2)
-               ON CONFLICT (name) DO UPDATE SET siblings = excluded.siblings";
-    change
-        .execute(
-            sql,
-            params![key, postcard::to_stdvec(values).expect("values encode")],
-        )
-        .map(drop)
 }
 
 fn record(
