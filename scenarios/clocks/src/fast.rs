@@ -1,11 +1,17 @@
-//! Servers that replicate from each other, each beside a model of the writes that it knows.
+//! Nodes with journals and one log, which run production's merge rules, each beside a model of the writes that it knows.
+
+mod model;
+mod node;
 
 use super::NAME;
-use holdfast_causality::{Clock, Mutant, Server};
+use holdfast_causality::{Clock, Mutant};
+use holdfast_clocks::Stored;
+use holdfast_clocks_state::merge::Write;
 use holdfast_harness::{
     Outcome, Run,
     record::{Stepped, cpu_ns, in_fast_lane, own_bug},
 };
+use holdfast_journal::Entry;
 use holdfast_sim::{
     check::{Violation, panics::without_panic},
     draw::{Domain, Draws, node_rng},
@@ -14,22 +20,26 @@ use holdfast_sim::{
     trace::Trace,
 };
 use holdfast_worker::machine::StepLog;
-use rand_chacha::ChaCha8Rng;
-use std::collections::BTreeMap;
+use model::{Edit, Model, Seen, WRITES, values_of};
+use node::{Command, Node};
+use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of calls and faults in a run, for each key in use. There is one per simulated millisecond.
 const STEPS_PER_KEY: u32 = 420;
 const STEP_NS: u64 = 1_000_000;
 const KEYS: usize = 12;
-/// The maximum number of writes per key: one for each bit of a model.
-const WRITES: u8 = 128;
 const MAX_SERVERS: usize = 6;
 /// The number of contexts that clients keep per key.
 const REMEMBERED: usize = 4;
 
 pub(super) const MARKS: &[&str] = &[
+    "cached-read",
     "clock-forgotten",
+    "counter-deleted",
     "disk-lost",
+    "gap-in-journal",
+    "key-recreated",
     "process-killed",
     "server-left",
     "siblings-read",
@@ -62,61 +72,21 @@ pub(super) fn run(run: &Run) -> Outcome {
     in_fast_lane(NAME, &plan, began, ended)
 }
 
-/// The expected state of one key in a replica, with one bit per write.
-#[derive(Clone, Copy, Default)]
-struct Model {
-    known: u128,
-    replaced: u128,
-}
+/// An actor and a sequence number.
+type Dot = (u64, u64);
 
-impl Model {
-    fn add(&mut self, other: Model) {
-        self.known |= other.known;
-        self.replaced |= other.replaced;
-    }
-
-    /// Marks the writes in `seen` as known and replaced.
-    fn replace(&mut self, seen: u128) {
-        self.add(Model {
-            known: seen,
-            replaced: seen,
-        });
-    }
-}
-
-/// Returns the writes whose bits are set.
-fn values_of(writes: u128) -> Vec<u8> {
-    (0..WRITES)
-        .filter(|write| writes >> write & 1 == 1)
-        .collect()
-}
-
-#[derive(Clone)]
+/// A node, and the model of its tables.
 struct Replica {
-    server: Server<usize, u8>,
-    models: [Model; KEYS],
-}
-
-impl Replica {
-    fn copy_from(&mut self, source: &Replica) {
-        self.server.copy(&source.server);
-        for (model, other) in self.models.iter_mut().zip(source.models) {
-            model.add(other);
-        }
-    }
-}
-
-struct Node {
-    live: Replica,
-    /// The state as of the last sync.
-    disk: Replica,
+    node: Node,
+    committed: [Model; KEYS],
+    merged: BTreeSet<Dot>,
 }
 
 /// A client's earlier read of a key.
 #[derive(Clone, Default)]
-struct Seen {
+struct Context {
     clock: Clock<u64>,
-    writes: u128,
+    seen: Seen,
 }
 
 struct World {
@@ -126,13 +96,17 @@ struct World {
     draws: Draws,
     names: ChaCha8Rng,
     /// The servers by lane. A server keeps its lane when others leave.
-    nodes: BTreeMap<u32, Node>,
+    nodes: BTreeMap<u32, Replica>,
+    /// The log. A command that is not a merge has its key and its edit.
+    commands: Vec<(Command, Option<(usize, Edit)>)>,
+    /// The servers that cannot reach the log.
+    partitioned: BTreeSet<u32>,
     /// The number of keys in use.
     keys: u64,
-    seen: [[Seen; REMEMBERED]; KEYS],
+    contexts: [[Context; REMEMBERED]; KEYS],
     written: [u8; KEYS],
-    /// The key and the value of the write that was given each server id and counter.
-    dots: BTreeMap<(u64, u64), (usize, u8)>,
+    /// The key and the edit of each journaled write.
+    dots: BTreeMap<Dot, (usize, Edit)>,
     now: u64,
     calls: u64,
     marks: Marks,
@@ -150,7 +124,9 @@ impl World {
             draws,
             names: node_rng(seed, 0, 0, "names", 0),
             nodes: BTreeMap::new(),
-            seen: Default::default(),
+            commands: Vec::new(),
+            partitioned: BTreeSet::new(),
+            contexts: Default::default(),
             written: [0; KEYS],
             dots: BTreeMap::new(),
             now: 0,
@@ -161,25 +137,28 @@ impl World {
         }
     }
 
-    /// Creates an empty server.
-    fn new_node(&mut self) -> Node {
-        let empty = Replica {
-            server: Server::new(&mut self.names, self.mutant),
-            models: Default::default(),
-        };
-        Node {
-            live: empty.clone(),
-            disk: empty,
+    fn new_actor(&mut self) -> u64 {
+        let actor = self.names.next_u64().max(1);
+        if self.mutant == Some(Mutant::NamesFromFew) {
+            actor % 8 + 1
+        } else {
+            actor
         }
     }
 
+    /// Adds an empty server.
     fn add_node(&mut self, at: u32) {
-        let node = self.new_node();
-        self.nodes.insert(at, node);
+        let replica = Replica {
+            node: Node::new(self.new_actor(), self.mutant),
+            committed: Default::default(),
+            merged: BTreeSet::new(),
+        };
+        self.nodes.insert(at, replica);
     }
 
     fn node(&mut self, at: u32) -> &mut Node {
-        self.nodes.get_mut(&at).expect("the server is a member")
+        let replica = self.nodes.get_mut(&at);
+        &mut replica.expect("the server is a member").node
     }
 
     /// Picks a server. The choice stays the same when other servers leave.
@@ -216,14 +195,16 @@ impl World {
         }
 
         match choice {
-            0..400 => self.read(at, key)?,
-            400..700 => self.write(at, key)?,
-            700..780 => self.delete(at, key),
-            780..870 => self.copy(at),
-            870..940 => {
+            0..330 => self.read(at, key)?,
+            330..600 => self.write(at, key)?,
+            600..690 => self.replace(at, key, None)?,
+            690..730 => self.count(at, key)?,
+            730..810 => self.pull(at),
+            810..850 => self.propose(at),
+            850..890 => self.catch_up(at),
+            890..940 => {
                 self.log.call(|| "sync to disk".to_owned());
-                let node = self.node(at);
-                node.disk = node.live.clone();
+                self.node(at).sync();
             }
             940..955 => self.kill(at),
             955..958 => {
@@ -232,60 +213,110 @@ impl World {
                 self.add_node(at);
             }
             958..960 => self.leave_or_join(at),
-            _ => self.settle(at),
+            960..975 => self.toggle_partition(at),
+            _ => {
+                self.log.call(|| "drop the merged writes".to_owned());
+                self.node(at).refresh();
+            }
         }
         Ok(())
     }
 
     fn read(&mut self, at: u32, key: usize) -> Result<(), Violation> {
         self.log.call(|| format!("get key {key}"));
-        let seen = self.check_key(at, key)?;
-        self.log.result(|| {
-            let Model { known, replaced } = self.nodes[&at].live.models[key];
-            format!("{:?}", values_of(known & !replaced))
-        });
-        let place = self.draws.range(0, REMEMBERED as u64) as usize;
-        self.seen[key][place] = seen;
+        let (found, context) = self.check_key(at, key)?;
+        self.log.result(|| format!("{:?}", values_of(found)));
+        let index = self.draws.range(0, REMEMBERED as u64) as usize;
+        self.contexts[key][index] = context;
         Ok(())
     }
 
-    /// Checks that a key has exactly the known writes that were not replaced.
-    fn check_key(&mut self, at: u32, key: usize) -> Result<Seen, Violation> {
+    /// Returns the models of a key with the pending writes before any gap, and with all pending writes.
+    fn expected(&mut self, at: u32, key: usize) -> [Model; 2] {
+        let replica = &self.nodes[&at];
+        let [mut gapless, mut all] = [replica.committed[key]; 2];
+        let mut visible = BTreeSet::new();
+        for entry in replica.node.entries() {
+            let dot = (entry.actor, entry.sequence);
+            if replica.merged.contains(&dot) {
+                continue;
+            }
+            let previous = (entry.actor, entry.sequence - 1);
+            let is_visible = entry.sequence == 1
+                || visible.contains(&previous)
+                || replica.merged.contains(&previous);
+            if is_visible {
+                visible.insert(dot);
+            }
+
+            let (edited, edit) = self.dots[&dot];
+            if edited == key {
+                all.apply(edit);
+                if is_visible {
+                    gapless.apply(edit);
+                } else {
+                    self.marks.hit("gap-in-journal");
+                }
+            }
+        }
+        [gapless, all]
+    }
+
+    /// Checks that a key has the known writes that were not replaced. Returns them, and the context of the read.
+    fn check_key(&mut self, at: u32, key: usize) -> Result<(u128, Context), Violation> {
         self.calls += 1;
-        let replica = &self.nodes[&at].live;
-        let (values, clock) = replica.server.get(&key);
-        let found = values.iter().fold(0, |all, write| all | 1_u128 << **write);
+        let (state, is_cached) = self.node(at).read(&key.to_string());
+        let values = state.values.values().iter();
+        let values = Vec::from_iter(values.map(|(_, value)| value.bytes[0]));
+        let found = values.iter().fold(0, |all, write| all | 1_u128 << *write);
         self.trace.record(self.now, at, 1, key as u64, found as u64);
 
-        let Model { known, replaced } = replica.models[key];
-        let expected = known & !replaced;
-        if found != expected || values.len() != found.count_ones() as usize {
-            let is_lost = found & !expected == 0 && found != expected;
-            let property = if is_lost {
+        // Showing a write after a gap is no error in itself. Losing the writes in the gap is.
+        let models = self.expected(at, key);
+        let has_duplicates = values.len() != found.count_ones() as usize;
+        let matching = models.iter().find(|model| model.accepts(found));
+        let Some(model) = matching.filter(|_| !has_duplicates) else {
+            let is_lost = models.iter().any(|model| found & !model.allowed() == 0);
+            let property = if is_lost && !has_duplicates {
                 "lost-update"
             } else {
                 "false-sibling"
             };
-            let expected = values_of(expected);
+            let expected = values_of(models[0].required());
             let message = format!("key {key}: expected the values {expected:?}, got {values:?}");
             return Err(Violation::new(property, message).at(at));
+        };
+        if models.iter().all(|model| model.counter != state.counter) {
+            let (expected, got) = (models[0].counter, state.counter);
+            let message = format!("key {key}: expected the counter {expected:?}, got {got:?}");
+            return Err(Violation::new("counter", message).at(at));
         }
+
         if values.len() > 1 {
             self.marks.hit("siblings-read");
         }
-        let writes = known;
-        Ok(Seen { clock, writes })
+        if is_cached {
+            self.marks.hit("cached-read");
+        }
+        let context = Context {
+            clock: state.values.context(),
+            seen: model.seen(found, &self.nodes[&at].committed[key]),
+        };
+        Ok((found, context))
     }
 
-    /// Generates a write context from up to two earlier reads.
-    fn context(&mut self, key: usize) -> Seen {
-        let mut context = Seen::default();
-        for _ in 0..self.draws.range(0, 3) {
-            let seen = self.draws.pick(&self.seen[key]);
-            context.clock.merge(&seen.clock);
-            context.writes |= seen.writes;
+    /// Generates a write context from up to two earlier reads, or from a new one.
+    fn context(&mut self, at: u32, key: usize) -> Result<Context, Violation> {
+        if self.draws.chance(0.2) {
+            return Ok(self.check_key(at, key)?.1);
         }
-        context
+        let mut context = Context::default();
+        for _ in 0..self.draws.range(0, 3) {
+            let earlier = self.draws.pick(&self.contexts[key]);
+            context.clock.merge(&earlier.clock);
+            context.seen.add(earlier.seen);
+        }
+        Ok(context)
     }
 
     fn write(&mut self, at: u32, key: usize) -> Result<(), Violation> {
@@ -293,50 +324,142 @@ impl World {
         if value == WRITES {
             return self.read(at, key);
         }
-        self.calls += 1;
         self.written[key] += 1;
-        let context = self.context(key);
+        let committed = self.nodes[&at].committed[key];
+        if committed.is_deleted() {
+            self.marks.hit("key-recreated");
+        }
+        self.replace(at, key, Some(value))
+    }
+
+    /// Puts a value, or deletes the values of a context if there is none.
+    fn replace(&mut self, at: u32, key: usize, value: Option<u8>) -> Result<(), Violation> {
+        self.calls += 1;
+        let Context {
+            clock: context,
+            seen,
+        } = self.context(at, key)?;
         self.log.call(|| {
-            let seen = values_of(context.writes);
-            format!("put key {key} = {value}, having seen {seen:?}")
+            let seen = values_of(seen.writes);
+            match value {
+                Some(value) => format!("put key {key} = {value}, having seen {seen:?}"),
+                None => format!("delete key {key}, having seen {seen:?}"),
+            }
         });
+        if value.is_none() {
+            self.marks.hit("value-deleted");
+        }
 
-        let replica = &mut self.node(at).live;
-        let (server, counter) = replica.server.put(key, &context.clock, value);
-        replica.models[key].replace(context.writes);
-        replica.models[key].known |= 1 << value;
-        self.log.result(|| format!("dot {server:x}:{counter}"));
+        let edit = Edit::Replace { seen, value };
+        let value = value.map(|value| Stored {
+            bytes: vec![value],
+            content_type: String::new(),
+            headers: Vec::new(),
+            written_at: self.now,
+        });
+        if self.draws.chance(0.75) || self.partitioned.contains(&at) {
+            return self.append(at, key, &Write::Replace { context, value }, edit);
+        }
+        let command = Command::Replace {
+            key: key.to_string(),
+            context,
+            value: value.map(|value| (self.now, value)),
+        };
+        self.commands.push((command, Some((key, edit))));
+        self.log.result(|| "committed".to_owned());
+        Ok(())
+    }
 
-        let Some((other_key, other)) = self.dots.insert((server, counter), (key, value)) else {
+    /// Increments or deletes a counter.
+    fn count(&mut self, at: u32, key: usize) -> Result<(), Violation> {
+        self.calls += 1;
+        if self.draws.chance(0.2) && !self.partitioned.contains(&at) {
+            self.log.call(|| format!("delete counter {key}"));
+            self.marks.hit("counter-deleted");
+            let command = Command::DeleteCounter(key.to_string());
+            self.commands
+                .push((command, Some((key, Edit::DeleteCounter))));
+            return Ok(());
+        }
+        let increment = self.draws.range(0, 2_000).cast_signed() - 1_000;
+        self.log
+            .call(|| format!("add {increment} to counter {key}"));
+        self.append(at, key, &Write::Count(increment), Edit::Count(increment))
+    }
+
+    fn append(&mut self, at: u32, key: usize, write: &Write, edit: Edit) -> Result<(), Violation> {
+        let payload = postcard::to_stdvec(write).expect("plain data encodes");
+        let (actor, sequence) = self.node(at).append(key.to_string(), payload);
+        self.log.result(|| format!("dot {actor:x}:{sequence}"));
+
+        let Some((other, _)) = self.dots.insert((actor, sequence), (key, edit)) else {
             return Ok(());
         };
-        let message = format!(
-            "expected a new dot, got {server:x}:{counter}, that of key {other_key} = {other}"
-        );
+        let message =
+            format!("expected a new dot, got {actor:x}:{sequence}, that of a write to key {other}");
         Err(Violation::new("number-used-twice", message).at(at))
     }
 
-    fn delete(&mut self, at: u32, key: usize) {
-        self.calls += 1;
-        self.marks.hit("value-deleted");
-        let context = self.context(key);
-        self.log.call(|| {
-            format!(
-                "delete key {key}, having seen {:?}",
-                values_of(context.writes)
-            )
-        });
-
-        let replica = &mut self.node(at).live;
-        replica.server.delete(&key, &context.clock);
-        replica.models[key].replace(context.writes);
+    /// Returns the oldest entries of a journal: all of them, or as many as fit into one message.
+    fn batch(&mut self, at: u32) -> Vec<Entry> {
+        let limit = self.draws.magnitude(1, 1_000) as usize;
+        self.node(at).entries().take(limit).cloned().collect()
     }
 
-    fn copy(&mut self, to: u32) {
+    fn pull(&mut self, to: u32) {
         let from = self.pick_node();
-        self.log.call(|| format!("copy from server {}", from + 1));
-        let source = self.nodes[&from].live.clone();
-        self.node(to).live.copy_from(&source);
+        self.log.call(|| format!("pull from server {}", from + 1));
+        for entry in self.batch(from) {
+            self.node(to).receive(entry);
+        }
+    }
+
+    fn propose(&mut self, at: u32) {
+        if !self.partitioned.contains(&at) {
+            let entries = self.batch(at);
+            self.log.call(|| format!("commit {} writes", entries.len()));
+            self.commands.push((Command::Merge(entries), None));
+        }
+    }
+
+    fn catch_up(&mut self, at: u32) {
+        if !self.partitioned.contains(&at) {
+            let lag = self.draws.range(0, 3) as usize;
+            let end = self.commands.len().saturating_sub(lag);
+            self.log.call(|| format!("apply the log up to {end}"));
+            self.apply(at, end);
+        }
+    }
+
+    /// Applies the log up to `end` to a server's tables and to their model.
+    fn apply(&mut self, at: u32, end: usize) {
+        let replica = self.nodes.get_mut(&at).expect("the server is a member");
+        for (command, direct) in self.commands.iter().take(end).skip(replica.node.applied) {
+            let tombstones = replica.node.tables.count_tombstones();
+            replica.node.apply(command);
+            if replica.node.tables.count_tombstones() < tombstones {
+                self.marks.hit("clock-forgotten");
+            }
+
+            let entries = match command {
+                Command::Merge(entries) => &entries[..],
+                _ => &[],
+            };
+            let dots = entries.iter().map(|entry| (entry.actor, entry.sequence));
+            let new = dots.filter(|dot| replica.merged.insert(*dot));
+            for (key, edit) in new.map(|dot| self.dots[&dot]).chain(*direct) {
+                replica.committed[key].apply(edit);
+            }
+        }
+    }
+
+    fn toggle_partition(&mut self, at: u32) {
+        if self.partitioned.remove(&at) {
+            self.log.call(|| "reaches the log again".to_owned());
+        } else {
+            self.log.call(|| "is cut off from the log".to_owned());
+            self.partitioned.insert(at);
+        }
     }
 
     /// Kills the process and restarts it from its synced state.
@@ -344,9 +467,12 @@ impl World {
         self.log
             .call(|| "is killed and restarts from its disk".to_owned());
         self.marks.hit("process-killed");
-        let mut live = self.nodes[&at].disk.clone();
-        live.server.rename(&mut self.names);
-        self.node(at).live = live;
+        let actor = if self.mutant == Some(Mutant::NameKept) {
+            self.node(at).actor
+        } else {
+            self.new_actor()
+        };
+        self.node(at).restart(actor);
     }
 
     fn leave_or_join(&mut self, at: u32) {
@@ -362,53 +488,44 @@ impl World {
         }
     }
 
-    fn settle(&mut self, at: u32) {
-        self.log
-            .call(|| "drop the clocks that all disks reflect".to_owned());
-        let dropped = self.drop_clocks(at);
-        self.log.result(|| format!("{dropped} dropped"));
-    }
-
-    /// Lets a server drop the clocks of keys without values. Returns how many it dropped.
-    fn drop_clocks(&mut self, at: u32) -> usize {
-        let on_disk = self.nodes.values().map(|node| node.disk.server.reflects());
-        let on_disk: Vec<_> = on_disk.cloned().collect();
-        let server = &mut self.node(at).live.server;
-        let before = server.len();
-        server.settle(&on_disk);
-
-        let dropped = before - server.len();
-        if dropped > 0 {
-            self.marks.hit("clock-forgotten");
-        }
-        dropped
-    }
-
-    /// Checks that after a full exchange all replicas converge and the clocks of keys without values are removed.
+    /// Checks that once all journals are merged, the servers agree and keep nothing for deleted keys or merged writes.
     fn check_convergence(&mut self) -> Result<(), Violation> {
         let lanes: Vec<u32> = self.nodes.keys().copied().collect();
         self.log.move_to(self.now, lanes[0]);
         self.log
-            .call(|| "all servers exchange their data, sync and drop clocks".to_owned());
-        self.names = node_rng(self.seed, 0, 0, "last name", 0);
-        let mut all = self.new_node().live;
-        for node in self.nodes.values() {
-            all.copy_from(&node.live);
-        }
-        for node in self.nodes.values_mut() {
-            node.live.copy_from(&all);
-            node.disk = node.live.clone();
+            .call(|| "all servers commit their journals and apply the log".to_owned());
+        for replica in self.nodes.values() {
+            let entries = replica.node.entries().cloned().collect();
+            self.commands.push((Command::Merge(entries), None));
         }
 
         for at in lanes {
-            self.drop_clocks(at);
+            self.apply(at, self.commands.len());
+            self.node(at).refresh();
             for key in 0..KEYS {
-                self.check_key(at, key)?;
-                let server = &self.nodes[&at].live.server;
-                let (values, clock) = server.get(&key);
-                // Clients may have seen writes that all servers have since lost.
-                if values.is_empty() && !clock.is_empty() && clock <= *server.reflects() {
-                    let message = format!("deleted key {key}: expected no clock, got {clock:?}");
+                let (found, _) = self.check_key(at, key)?;
+                let expected = self.nodes[&at].committed[key].allowed();
+                if found != expected {
+                    let (expected, found) = (values_of(expected), values_of(found));
+                    let message =
+                        format!("key {key}: expected the values {expected:?}, got {found:?}");
+                    return Err(Violation::new("lost-update", message).at(at));
+                }
+                if found == 0 && self.node(at).tables.values.contains_key(&key.to_string()) {
+                    let message = format!("deleted key {key}: expected no clock, got a row");
+                    return Err(Violation::new("clock-kept", message).at(at));
+                }
+            }
+
+            // Clients may have seen writes that all servers have since lost. Only their tombstones remain.
+            let Replica { node, merged, .. } = &self.nodes[&at];
+            for (actor, keys) in &node.tables.tombstones {
+                if let Some(number) = keys
+                    .values()
+                    .find(|number| merged.contains(&(*actor, **number)))
+                {
+                    let message =
+                        format!("expected no tombstone for the merged write {actor:x}:{number}");
                     return Err(Violation::new("clock-kept", message).at(at));
                 }
             }

@@ -3,7 +3,10 @@
 //! A value must disappear if and only if a client that read it has since written or deleted the key. Some clients write with
 //! small quorums and read single nodes, on both sides of partitions.
 
+mod counters;
+
 use super::{NAME, NUMBERS_BEGIN_ANEW};
+use counters::Counters;
 use holdfast_client::{Client, ClientConfig, ClientError};
 use holdfast_clocks::ClocksLauncher;
 use holdfast_clocks::{
@@ -32,6 +35,8 @@ use std::{
 
 pub(super) const MARKS: &[&str] = &[
     "acknowledged-without-leader",
+    "counter-deleted",
+    "counter-recreated",
     "old-context-used",
     "siblings-told",
     "write-unknown",
@@ -52,7 +57,7 @@ pub(super) static FULL: FullLane = FullLane {
     default_seeds: 40,
     marks: MARKS,
     // One more for the checker.
-    clients: CLIENTS + LOCAL_CLIENTS + 1,
+    clients: CLIENTS + LOCAL_CLIENTS + counters::CLIENTS + 1,
     faults: |seed| {
         local::add_long_partition(cluster::faults(
             seed,
@@ -86,12 +91,18 @@ async fn work_with(world: World, clients: u32) -> u64 {
             Writer::new(outside, &host, history, number).run()
         })
     };
-    for client in Vec::from_iter((0..clients).map(start)) {
+    let writers = Vec::from_iter((0..clients).map(start));
+    let counters = (clients > CLIENTS).then(Counters::default);
+    if let Some(counters) = &counters {
+        counters.work(&world).await;
+    }
+    for client in writers {
         client.await;
     }
 
-    if clients > CLIENTS {
+    if let Some(counters) = &counters {
         local::await_merges(&world).await;
+        counters.note_merged(&world);
         for write in &mut history.lock().writes {
             write.copies.take_if(|copies| copies.have_survived(&world));
         }
@@ -101,8 +112,12 @@ async fn work_with(world: World, clients: u32) -> u64 {
     let outside = world.clone();
     let checker = world.client("checker", move |host| async move {
         check_nodes(&outside, &host, &history).await;
+        let mut operations = 0;
+        if let Some(counters) = counters {
+            operations = counters.check(&outside, &host).await;
+        }
         let history = history.lock();
-        history.writes.len() as u64 + history.reads
+        operations + history.writes.len() as u64 + history.reads
     });
     checker.await.unwrap_or(0)
 }

@@ -1,8 +1,8 @@
-//! `clocks`: servers that accept writes independently, replicate from each other, crash, lose their disks, leave and
-//! join.
+//! `clocks`: servers that accept writes into their journals, exchange them, merge them through one log, crash, lose their
+//! disks, leave and join. They run production's merge rules and reads on tables in memory.
 //!
 //! Each replica has a model that tracks, per key, the writes known to the replica and those that were replaced. A read
-//! must return exactly the known writes that were not replaced.
+//! must return the known writes that were not replaced.
 //!
 //! [`full`] runs full nodes with clients that write the same keys.
 
@@ -29,35 +29,35 @@ pub static CATALOG: Catalog = catalog![holdfast_clocks::api::MANIFEST];
 pub struct Clocks;
 
 const NAME: &str = "clocks";
-/// The number of a planted bug in the service. Bugs in the replicas have lower numbers.
+/// The number of a planted bug in the service. Bugs of the fast lane have lower numbers.
 const NUMBERS_BEGIN_ANEW: u8 = 100;
 
 const BUGS: &[Planted] = zoo! {
     "clocks" Fast {
-        "V1" "name-kept" "holdfast-causality" OfScenario(Mutant::NameKept as u8),
+        "V1" "name-kept" "holdfast-clocks-scenario" OfScenario(Mutant::NameKept as u8),
             "basho/riak_kv#679",
             "a server that has lost writes reuses their counters";
-        "V2" "names-from-few" "holdfast-causality" OfScenario(Mutant::NamesFromFew as u8),
+        "V2" "names-from-few" "holdfast-clocks-scenario" OfScenario(Mutant::NamesFromFew as u8),
             "basho/riak_kv#1027: server ids derived from the start time in seconds",
             "two servers have the same id";
-        "V3" "deleted-forgotten" "holdfast-causality" OfScenario(Mutant::DeletedForgotten as u8),
+        "V3" "deleted-forgotten" "holdfast-clocks-state" OfScenario(Mutant::DeletedForgotten as u8),
             "basho/riak_kv#226: tombstones removed immediately",
             "the clock of a deleted key is dropped while other servers still have its value";
-        "V4" "slowest-left-out" "holdfast-causality" OfScenario(Mutant::SlowestLeftOut as u8),
+        "V4" "slowest-left-out" "holdfast-clocks-state" OfScenario(Mutant::SlowestLeftOut as u8),
             "basho/riak_kv#1094: a tombstone is reaped while a server is down",
-            "a clock is dropped before every server has caught up";
-        "V5" "clocks-pruned" "holdfast-causality" OfScenario(Mutant::Pruned as u8),
+            "a tombstone is dropped before the write that it covers has been merged";
+        "V5" "clocks-pruned" "holdfast-clocks-state" OfScenario(Mutant::Pruned as u8),
             "basho/riak_kv#283: pruned clocks create siblings",
             "the smallest entries of a large clock are pruned";
-        "V6" "no-dots" "holdfast-causality" OfScenario(Mutant::NoDots as u8),
+        "V6" "no-dots" "holdfast-clocks-state" OfScenario(Mutant::NoDots as u8),
             "Riak before 2.0: sibling explosion",
             "a value is replaced only by a write that has seen the key's entire clock";
-        "V7" "last-write-wins" "holdfast-causality" OfScenario(Mutant::LastWriteWins as u8),
+        "V7" "last-write-wins" "holdfast-clocks-state" OfScenario(Mutant::LastWriteWins as u8),
             "Riak's allow_mult=false",
             "a write replaces values that its client has not seen";
-        "V8" "half-copied" "holdfast-causality" OfScenario(Mutant::HalfCopied as u8),
+        "V8" "half-copied" "holdfast-clocks" OfScenario(Mutant::HalfCopied as u8),
             "common handoff bug: a transfer that has ended is assumed complete",
-            "a server is considered up to date after a transfer that omitted keys";
+            "a server shows the writes after a gap in its journal, so its contexts cover writes that it lacks";
     }
     "clocks" Full {
         "V9" "numbers-begin-anew" "holdfast-clocks" OfScenario(NUMBERS_BEGIN_ANEW),
