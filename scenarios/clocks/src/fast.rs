@@ -36,6 +36,7 @@ const REMEMBERED: usize = 4;
 pub(super) const MARKS: &[&str] = &[
     "cached-read",
     "clock-forgotten",
+    "clock-pruned",
     "counter-deleted",
     "disk-lost",
     "gap-in-journal",
@@ -502,6 +503,9 @@ impl World {
         for at in lanes {
             self.apply(at, self.commands.len());
             self.node(at).refresh();
+            if self.node(at).tables.has_pruned {
+                self.marks.hit("clock-pruned");
+            }
             for key in 0..KEYS {
                 let (found, _) = self.check_key(at, key)?;
                 let expected = self.nodes[&at].committed[key].allowed();

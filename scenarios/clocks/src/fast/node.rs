@@ -34,6 +34,8 @@ pub(super) struct Tables {
     pub tombstones: BTreeMap<u64, BTreeMap<String, u64>>,
     counters: BTreeMap<String, i64>,
     pub merged: Clock<u64>,
+    /// Whether a key with values has lost entries of its clock.
+    pub has_pruned: bool,
     mutant: Option<Mutant>,
 }
 
@@ -74,6 +76,11 @@ fn set_row<T>(rows: &mut BTreeMap<String, T>, key: &str, row: Option<T>) {
 
 impl StorageMut for Tables {
     fn set_values(&mut self, key: &str, values: Option<&Values>) -> Result<(), SqlError> {
+        if !self.has_pruned
+            && let (Some(old), Some(new)) = (self.values.get(key), values)
+        {
+            self.has_pruned = new.context().iter().count() < old.context().iter().count();
+        }
         set_row(&mut self.values, key, values.cloned());
         Ok(())
     }

@@ -85,7 +85,7 @@ impl History {
 fn or_null(reply: Result<Value, ClientError>) -> Result<Value, ClientError> {
     match reply {
         // Riak's 404 is plain text, which the client does not classify.
-        Err(ClientError::Unknown(detail)) if detail.ends_with("status 404") => Ok(Value::Null),
+        Err(ClientError::Unknown(detail)) if detail.contains("status 404") => Ok(Value::Null),
         reply => reply,
     }
 }
