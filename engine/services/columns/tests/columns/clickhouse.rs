@@ -57,7 +57,8 @@ fn recorded_results_are_reproduced() {
         return;
     };
     let mut recording = String::new();
-    flate2::read::GzDecoder::new(std::fs::File::open(RECORDING).expect("the recording exists"))
+    let compressed = std::fs::read(RECORDING).expect("the recording exists");
+    flate2::read::GzDecoder::new(&compressed[..])
         .read_to_string(&mut recording)
         .expect("the recording is valid");
 
