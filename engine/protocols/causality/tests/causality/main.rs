@@ -1,6 +1,8 @@
 //! Given histories, properties of clocks, and what is refused.
 #![allow(clippy::disallowed_methods, reason = "a test reads its data")]
 
+mod server;
+
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use holdfast_causality::{Clock, HybridClock, HybridTime, Siblings, token, token::TokenError};
 use proptest::{collection::btree_map, prelude::*};
