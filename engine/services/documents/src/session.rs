@@ -25,6 +25,8 @@ use tokio::sync::{mpsc, oneshot};
 
 /// The interval at which credentials are checked again. A socket without a document is closed after two.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// The time for which a client may take to confirm a close frame.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The maximum size of a message before a client is authenticated, and of all that it sends for documents that it has not opened.
 const MAX_EARLY_BYTES: usize = 1 << 20;
 /// The maximum size of a message: an update and its header.
@@ -187,6 +189,9 @@ impl Session {
         }
         if let Some(Close(code, reason)) = close {
             self.socket.close(code, reason).await;
+            // Closing with unread messages would reset the connection, and the client would not see the code.
+            let client_closed = async { while self.socket.next().await.is_some() {} };
+            let _ = host.timeout(CLOSE_TIMEOUT, client_closed).await;
         }
     }
 
