@@ -443,12 +443,8 @@ pub(super) async fn await_former_members(drills: &Drills<'_>, draws: &mut Draws)
         };
         let (found, stream) = join(await_members(host, address(1), 1, &met, MOMENT), caller).await;
         stream?;
-        let counts = to == 1
-            && if own == 0 {
-                term > 0
-            } else {
-                theirs < own && is_leader
-            };
+        // Term 0 comes from a new node, or from one that catches up without a leader.
+        let counts = to == 1 && term > 0 && (own == 0 || theirs < own && is_leader);
         expect(
             &format!("the member found after {own} recoveries, for {hello:?}"),
             counts.then_some(2),

@@ -555,7 +555,8 @@ fn a_removed_member_names_the_writes_that_only_it_holds() {
             address: node.address.parse().expect("an address"),
         };
         let changes = r#"{"changes": [{"write": {"text": "only here"}}]}"#;
-        assert_eq!(endpoint.post(target, changes).status, 204);
+        let response = endpoint.post(target, changes);
+        assert_eq!(response.status, 204, "{target}: {response:?}");
     };
     let third = nodes.remove(2);
     edit(&third, "/v1/documents/committed");
