@@ -24,7 +24,7 @@ use std::{
 use tokio_tungstenite::{client_async, tungstenite::Message};
 
 /// The time within which a request must get a definite response, and nodes must agree. It allows for several elections.
-const TIMEOUT: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(20);
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// The id of the stories' partitions among the faults.
 const PARTITION: u32 = 1 << 20;

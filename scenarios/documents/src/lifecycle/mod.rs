@@ -109,7 +109,8 @@ impl Scenario for DocumentLifecycle {
 }
 
 fn plan(seed: u64) -> FaultPlan {
-    let mut menu = cluster::menu(NAME, 30 * SECOND, 60 * SECOND);
+    // All partitions end at the horizon, so it must come after a story's timeouts.
+    let mut menu = cluster::menu(NAME, 60 * SECOND, 60 * SECOND);
     menu.node_counts = vec![3, 5];
     let mut plan = FaultPlan::draw(seed, &menu);
     remove_faults(&mut plan);

@@ -15,6 +15,11 @@ use holdfast_sim::{
 };
 use std::{path::Path, time::Duration};
 
+/// The id of a partition, which no fault of a plan has.
+const PARTITION: u32 = 1 << 20;
+/// The time within which a member that returns must be ready.
+const RETURN_TIME: Duration = Duration::from_secs(15);
+
 /// A lasting fault of one member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
@@ -26,7 +31,8 @@ pub enum Fault {
     ClockStep { delta_ns: i64 },
     /// It restarts with a wrong wall clock, and the operator then makes it the leader.
     ClockWrongAtStart { delta_ns: i64 },
-    /// It is down while the plan's last node is added and becomes the leader. It then returns, and counts as healthy.
+    /// It is down while the plan's last node is added and becomes the leader. It then returns,
+    /// at first with a link to that leader only, and counts as healthy.
     MissedAddition,
     /// It is removed, but keeps running.
     Removed,
@@ -186,7 +192,20 @@ impl Minority {
                 operator.add(&others, added).await?;
                 operator.await_ready(added).await?;
                 self.lead(added).await?;
+
+                // The members that it knows would otherwise give it the leader's address with their committed entries.
+                let rest = operator.nodes().filter(|other| *other != node).collect();
+                world.links(|links| links.split(PARTITION, &[vec![node, added], rest]));
                 world.restart(node);
+                let ready = operator
+                    .host
+                    .timeout(RETURN_TIME, operator.await_ready(node));
+                ready.await.map_err(|_| {
+                    let message =
+                        format!("expected to follow the new leader within {RETURN_TIME:?}");
+                    Violation::new("minority", message).at(node)
+                })??;
+                world.links(|links| links.heal(PARTITION));
             }
             Fault::Removed => operator.remove(&others, node).await?,
         }
