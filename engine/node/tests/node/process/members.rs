@@ -560,7 +560,7 @@ fn a_removed_member_names_the_writes_that_only_it_holds() {
     };
     let third = nodes.remove(2);
     // A new cluster uses its journals once it has recorded its data version, which this command needs too.
-    third.out(&[&["documents", "revoke", "committed"], &LONG[..]].concat());
+    third.out(&["documents", "revoke", "committed"]);
     edit(&third, "/v1/documents/committed?w=all");
     nodes.into_iter().for_each(Engine::kill);
     edit(&third, "/v1/documents/stranded?w=1");
