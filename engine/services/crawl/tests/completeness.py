@@ -112,7 +112,9 @@ class Completeness(Case):
         site = Site({"/": page("home", "/sch%C3%B6n", "/~ann", "/%C3%A4"), "/deep": page("deep")})
         for linked, served in ("/sch%C3%B6n", "/sch%c3%b6n"), ("/~ann", "/%7Eann"):
             site.pages.update({linked: (301, {"Location": served}, ""), served: page(served, "/deep")})
-        site.pages.update({"/%C3%A4": (301, {"Location": "/%c3%a4"}, ""), "/%c3%a4": (301, {"Location": "/%C3%A4"}, "")})
+        site.pages.update(
+            {"/%C3%A4": (301, {"Location": "/%c3%a4"}, ""), "/%c3%a4": (301, {"Location": "/%C3%A4"}, "")}
+        )
         self.assertEqual(self.read(site), ["/", "/deep", "/sch%C3%B6n", "/~ann"])
 
     def test_robots_txt_is_matched_against_the_user_agent(self):

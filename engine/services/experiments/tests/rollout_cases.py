@@ -48,7 +48,9 @@ class Rollouts(Case):
 
     def test_only_the_users_of_the_replaced_rule_are_affected(self) -> None:
         def assigned(age: int) -> set[str]:
-            return {self.say("assign", "e", user, "--context", json.dumps({"age": age})).split()[0] for user in USERS[:12]}
+            return {
+                self.say("assign", "e", user, "--context", json.dumps({"age": age})).split()[0] for user in USERS[:12]
+            }
 
         self.serve()
         adults = flag("off", "on", targeting={"if": [{">=": [{"var": "age"}, 18]}, "on"]})
@@ -78,7 +80,9 @@ class Rollouts(Case):
         plan = {"id": "e", "variants": ["old", "new"], "start": NOON, "window": "2d"}
         plan["metrics"] = [{"name": "spent", "kind": "mean", "event": "buy", "cuped": "1d"}]
         exposures = [f"{NOON},u{n},{n % 2}" for n in range(60)]
-        events = [f"2026-03-0{day},u{n},buy,{n // 2 + 50 * (day == 2 and n % 2)}" for n in range(60) for day in range(1, 6)]
+        events = [
+            f"2026-03-0{day},u{n},buy,{n // 2 + 50 * (day == 2 and n % 2)}" for n in range(60) for day in range(1, 6)
+        ]
         self.write("d/plan.json", plan)
         self.write("d/exposures.csv", "\n".join(["time,unit,variant", *exposures]))
         self.write("d/events.csv", "\n".join(["date,unit,event,value", *events]))

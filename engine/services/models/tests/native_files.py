@@ -177,7 +177,9 @@ class Files(NodeCase):
                 frame, booster = train_on_frame(library, ["west", "east", "a, b", "NA", "7"])
                 expected = booster.predict(frame) if library == "lightgbm" else booster.inplace_predict(frame)
                 booster.save_model(self.folder / f"m.{ending}")
-                frame[frame.columns[::-1]].rename(columns={"store": "Store"}).to_csv(self.folder / "rows.csv", index=False)
+                frame[frame.columns[::-1]].rename(columns={"store": "Store"}).to_csv(
+                    self.folder / "rows.csv", index=False
+                )
                 self.say("add", ending, f"m.{ending}", "--sample", "rows.csv")
                 self.assertIn('["west","east","a, b","NA","7"]', self.say("categories", ending))
 

@@ -8,25 +8,26 @@ const WebSocketPolyfill = load("ws");
 const { HocuspocusProvider, HocuspocusProviderWebsocket } = load("@hocuspocus/provider");
 const { Server } = load("@hocuspocus/server");
 
+function open(websocketProvider, user, sessionAwareness) {
+  const events = [];
+  const provider = new HocuspocusProvider({
+    websocketProvider,
+    name: "team/notes",
+    token: "token",
+    sessionAwareness,
+    onAuthenticated: ({ scope }) => events.push(scope),
+    onAuthenticationFailed: () => events.push("denied"),
+    onClose: () => events.push("closed"),
+  });
+  provider.awareness.on("change", ({ removed }) => events.push(...removed.map(() => "left")));
+  provider.setAwarenessField("user", user);
+  provider.attach();
+  const users = () => [...provider.awareness.getStates().values()].map((state) => state.user).toSorted();
+  return { provider, events, users, text: provider.document.getText("text") };
+}
+
 async function observe(url) {
   const sockets = [1, 2].map(() => new HocuspocusProviderWebsocket({ url, WebSocketPolyfill }));
-  function open(websocketProvider, user, sessionAwareness) {
-    const events = [];
-    const provider = new HocuspocusProvider({
-      websocketProvider,
-      name: "team/notes",
-      token: "token",
-      sessionAwareness,
-      onAuthenticated: ({ scope }) => events.push(scope),
-      onAuthenticationFailed: () => events.push("denied"),
-      onClose: () => events.push("closed"),
-    });
-    provider.awareness.on("change", ({ removed }) => events.push(...removed.map(() => "left")));
-    provider.setAwarenessField("user", user);
-    provider.attach();
-    const users = () => [...provider.awareness.getStates().values()].map((state) => state.user).sort();
-    return { provider, events, users, text: provider.document.getText("text") };
-  }
 
   // Two sessions share one socket and one document. The third provider has neither.
   const [ann, bob, eve] = [open(sockets[0], "ann", true), open(sockets[0], "bob", true), open(sockets[1], "eve", false)];

@@ -101,8 +101,8 @@ let closeCode;
 brief.on("close", (code) => (closeCode = code)).on("error", () => (closeCode = 1008));
 
 // A revocation ends the connections of one user, who may get a new token afterwards.
-const connect = async (token) => {
-  const socket = new WebSocketPolyfill(`${url}/team/plan?token=${token}`);
+const connect = async (credential) => {
+  const socket = new WebSocketPolyfill(`${url}/team/plan?token=${credential}`);
   const ended = new Promise((done) => socket.on("close", done).on("error", () => done("rejected")));
   await Promise.race([once(socket, "message").catch(() => {}), ended]);
   return { socket, ended };
