@@ -93,6 +93,8 @@ pub struct Shared {
     pub(crate) sequence_turn: Semaphore,
     /// Checks whether all nodes support a data version. Without it, they are assumed to.
     pub(crate) upgrade_check: OnceLock<Box<dyn Fn(u32) -> BoxFuture<'static, bool> + Send + Sync>>,
+    /// Set once all members are known to read the scale of a `numeric`.
+    pub(crate) stores_scales: AtomicBool,
     /// Held while files are merged.
     pub(crate) merging: Semaphore,
     /// Each PostgreSQL session holds a permit while it is in a statement or a transaction.
@@ -159,6 +161,7 @@ impl Columns {
             activities: Activities::default(),
             sequence_turn: Semaphore::new(1),
             upgrade_check: OnceLock::new(),
+            stores_scales: AtomicBool::new(false),
             backend,
             group,
             options,

@@ -55,6 +55,7 @@ pub(crate) fn to_arrow(array: &Array, ty: Type) -> Result<Box<dyn Arrow>> {
         )
         .boxed()
     }
+    let array = &array.clone().untagged();
     Ok(match (array, arrow_type(ty)) {
         _ if ty == Type::Interval => return to_arrow(&cast(array, ty, Type::Text)?, Type::Text),
         (Array::Int(numbers), to @ Of::Int16) => mapped(numbers, to, |number| number as i16),

@@ -81,7 +81,7 @@ fn each_key(
             let normal = |value| match value {
                 Value::Float(number) if number.is_nan() => Value::Null,
                 Value::Float(number) => Value::Float(number + 0.0),
-                other => other,
+                other => other.untagged(),
             };
             let key: Vec<Value> = columns
                 .iter()

@@ -1,4 +1,4 @@
-use crate::{Type, Value, value::order_floats};
+use crate::{Type, Value, scale::untagged, value::order_floats};
 use polars_arrow::{
     array::{
         Array as Arrow, BinaryViewArray, BooleanArray, MutableBinaryViewArray, MutableBooleanArray,
@@ -132,7 +132,7 @@ impl Array {
         match self {
             Array::Bool(array) => array.value(one).cmp(&array.value(other)),
             Array::Int(array) => array.value(one).cmp(&array.value(other)),
-            Array::Wide(array) => array.value(one).cmp(&array.value(other)),
+            Array::Wide(array) => untagged(array.value(one)).cmp(&untagged(array.value(other))),
             Array::Float(array) => order_floats(array.value(one), array.value(other)),
             Array::Text(array) => array.value(one).cmp(array.value(other)),
         }
@@ -142,6 +142,9 @@ impl Array {
     pub(crate) fn compare_with(&self, row: usize, value: &Value) -> Ordering {
         match (self, value) {
             (Array::Int(array), Value::Int(value)) => i128::from(array.value(row)).cmp(value),
+            (Array::Wide(array), Value::Int(value)) => {
+                untagged(array.value(row)).cmp(&untagged(*value))
+            }
             (Array::Text(array), Value::Text(value)) => array.value(row).cmp(value),
             _ => self.get(row).cmp(value),
         }

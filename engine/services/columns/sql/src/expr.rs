@@ -2,7 +2,7 @@
 
 use crate::{
     Batch, ExternalFunction, SqlType, Subtype, Type, Value, eval::Pattern, functions::Function,
-    run::KeySet,
+    run::KeySet, scale::untagged,
 };
 use std::{
     collections::BTreeSet,
@@ -177,7 +177,15 @@ impl Expr {
 
     /// Builds a call. A call with constant arguments is folded, unless evaluation fails: it may be in a branch that is
     /// never taken.
-    pub fn call(op: Op, ty: Type, arguments: Vec<Expr>) -> Expr {
+    pub fn call(op: Op, ty: Type, mut arguments: Vec<Expr>) -> Expr {
+        if matches!(op, Op::Compare(_)) {
+            // Only a plain constant can be tested against zone maps.
+            for argument in &mut arguments {
+                if let Kind::Literal(Value::Int(number)) = &mut argument.kind {
+                    *number = untagged(*number);
+                }
+            }
+        }
         let nullable = match &op {
             Op::IsNull | Op::Random(_) => false,
             Op::TryCast | Op::External(_) => true,
@@ -197,10 +205,29 @@ impl Expr {
             nullable,
             subtype,
         };
-        match is_constant.then(|| call.constant()) {
-            Some(Ok(value)) => Expr::literal(ty, value).refined(subtype),
-            _ => call,
+        if is_constant { call.folded() } else { call }
+    }
+
+    fn folded(self) -> Expr {
+        match self.constant() {
+            Ok(value) => Expr::literal(self.ty, value).refined(self.subtype),
+            Err(_) => self,
         }
+    }
+
+    /// Casts an exact number to a `numeric` without a precision that is represented as `ty`. It keeps its scale.
+    pub fn rescaled(self, ty: Type) -> Expr {
+        if self.sql_type() == ty.with(Subtype::Numeric) {
+            return self;
+        }
+        let is_constant = self.value().is_some();
+        let cast = Expr {
+            ty,
+            nullable: self.nullable,
+            subtype: Subtype::Numeric,
+            kind: Kind::Call(Op::Cast, vec![self]),
+        };
+        if is_constant { cast.folded() } else { cast }
     }
 
     pub fn sql_type(&self) -> SqlType {
@@ -251,7 +278,7 @@ impl Expr {
         match self.value() {
             Some(value) => Ok(value.clone()),
             None => Ok(self
-                .eval(&Batch {
+                .eval_scaled(&Batch {
                     rows: 1,
                     columns: Vec::new(),
                 })?
@@ -291,6 +318,7 @@ impl Expr {
             (Kind::Literal(value), Kind::Column(id)) => Some((*id, comparison.swapped(), value)),
             _ => None,
         }
+        .filter(|(.., value)| untagged(value.int()) == value.int())
     }
 
     /// Destructures a comparison of which one operand does not use the `right` columns, and the other not the `left` ones.
@@ -408,7 +436,7 @@ impl Expr {
             Kind::Operand(_) => return "operand".into(),
             Kind::Literal(Value::Null) => return "NULL".into(),
             Kind::Literal(value) if self.ty.is_number() || self.ty == Type::Bool => {
-                return self.ty.show(value);
+                return self.sql_type().show(value);
             }
             Kind::Literal(value) => return format!("'{}'", self.ty.show(value)),
             Kind::Call(op, arguments) => (op, arguments),
@@ -440,7 +468,13 @@ impl Op {
 
     /// Returns the subtype of a result of this type.
     fn subtype(&self, ty: Type, arguments: &[Expr]) -> Subtype {
+        let has_scale = matches!(ty, Type::Decimal(..))
+            && arguments
+                .iter()
+                .any(|argument| argument.subtype == Subtype::Numeric);
         let (source, keeps_width) = match self {
+            Op::Arithmetic(_) if has_scale => return Subtype::Numeric,
+            Op::Function(function) if has_scale && function.keeps_scale => return Subtype::Numeric,
             Op::External(function) => return function.result.subtype,
             Op::Function(function) => match function.result {
                 Ok(_) if !function.name().starts_with("bit") => return function.subtype,

@@ -22,6 +22,7 @@ mod optimize;
 mod parse;
 mod plan;
 mod run;
+mod scale;
 mod shared;
 pub mod statement;
 mod subtype;
@@ -47,6 +48,8 @@ pub use parse::{
 };
 pub use polars_arrow::bitmap::Bitmap;
 pub use run::{Budget, Context, Cursor, Reservation, Scanned, sorted_order};
+#[doc(hidden)]
+pub use scale::SCALES_SINCE;
 pub use statement::{Name, Statement};
 pub use subtype::{SqlType, Subtype};
 pub use table::{FileName, Files, InMemory, Rows, Scratch, Table, Task, Zone};

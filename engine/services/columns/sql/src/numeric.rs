@@ -4,6 +4,14 @@ use crate::{ErrorKind, Result, Type, Value, excerpt};
 
 /// Removes trailing zeros from an unscaled value. Returns it with its new scale.
 pub(crate) fn without_zeros(mut number: i128, mut scale: u8) -> (i128, u8) {
+    // Dividing 128 bits is many times slower.
+    if let Ok(mut narrow) = i64::try_from(number) {
+        while scale > 0 && narrow % 10 == 0 {
+            narrow /= 10;
+            scale -= 1;
+        }
+        return (narrow.into(), scale);
+    }
     while scale > 0 && number % 10 == 0 {
         number /= 10;
         scale -= 1;
@@ -28,7 +36,7 @@ pub(crate) fn places(text: &str) -> (i64, i64) {
 }
 
 impl Type {
-    /// Parses a value as [`read`](Self::read) does, but rejects a decimal that would have to be rounded.
+    /// Parses a value as [`read`](Self::read) does, but rejects a decimal that would have to be rounded, and keeps its scale.
     #[doc(hidden)]
     pub fn read_exactly(self, text: &str) -> Result<Value> {
         let value = self.read(text)?;
@@ -39,7 +47,13 @@ impl Type {
                 self.scale()
             )));
         }
-        Ok(value)
+        Ok(self.with_scale_of(value, text))
+    }
+
+    /// Returns a value of a `numeric` without a precision that shows as many places as the number in `text`.
+    #[doc(hidden)]
+    pub fn with_scale_of(self, value: Value, text: &str) -> Value {
+        self.with_scale(value, places(text).0)
     }
 
     /// Parses a decimal, and returns it with the narrowest type that has its digits.

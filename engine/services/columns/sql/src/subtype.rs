@@ -1,6 +1,9 @@
 //! SQL types that share the representation of a [`Type`], such as arrays, `jsonb` and `varchar(n)`.
 
-use crate::{Array, Builder, SessionZone, Type, Value, numeric::without_zeros, time::Interval};
+use crate::{
+    Array, Builder, SessionZone, Type, Value, numeric::without_zeros, scale::untagged,
+    time::Interval,
+};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -51,7 +54,7 @@ pub enum Subtype {
         /// Whether the labels sort as their numbers do.
         is_alphabetical: bool,
     },
-    /// A `numeric` without a precision. Its trailing zeros are not shown, and a value with more decimal places than its
+    /// A `numeric` without a precision. Each value has its own scale, and a value with more decimal places than its
     /// representation is rejected. Data version 29 added it.
     Numeric,
 }
@@ -247,22 +250,20 @@ impl SqlType {
         }
     }
 
-    /// Removes the trailing zeros of a `numeric` without a precision. Other values are unchanged.
+    /// Formats a value as [`Type::show`] does, but a `numeric` without a precision has its own scale.
     #[doc(hidden)]
-    pub fn trimmed(self, value: &Value) -> (Type, Value) {
-        match (self.subtype, value) {
-            (Subtype::Numeric, Value::Int(number)) => {
-                let (number, scale) = without_zeros(*number, self.ty.scale());
-                (Type::Decimal(Type::MAX_DIGITS, scale), Value::Int(number))
-            }
-            _ => (self.ty, value.clone()),
-        }
-    }
+    pub fn show(self, value: &Value) -> String {
+        let (Subtype::Numeric, Value::Int(number)) = (self.subtype, value) else {
+            return self.ty.show(value);
+        };
+        let (digits, places) = without_zeros(untagged(*number), self.ty.scale());
+        let mut text = Type::Decimal(Type::MAX_DIGITS, places).show(&Value::Int(digits));
 
-    /// Formats a value as [`Type::show`] does, but a `numeric` without a precision has no trailing zeros.
-    pub(crate) fn show(self, value: &Value) -> String {
-        let (ty, value) = self.trimmed(value);
-        ty.show(&value)
+        let zeros = self.scale_of(*number).saturating_sub(places);
+        if places == 0 && zeros > 0 {
+            text.push('.');
+        }
+        text + &"0".repeat(zeros.into())
     }
 
     /// Converts a column to text if its output differs from that of its [`Type`] in UTC.

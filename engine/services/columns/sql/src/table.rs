@@ -160,6 +160,7 @@ pub struct Zone {
 impl Zone {
     /// Finds the smallest and the largest value.
     pub fn of(array: &Array) -> Zone {
+        let array = &array.clone().untagged();
         let bounds: Option<(Value, Value)> = match array {
             Array::Int(array) => array
                 .min_max_ignore_nan_kernel()

@@ -2,6 +2,7 @@
 
 use crate::{
     Error, ErrorKind, Result, Type, Value, excerpt,
+    scale::untagged,
     time::{self, Interval},
     types::power,
 };
@@ -109,7 +110,7 @@ impl Type {
                 }
             }
             (Value::Int(packed), Type::Interval) => Interval::unpack(*packed).write(out),
-            (Value::Int(number), _) => write_decimal(*number, self.scale(), out),
+            (Value::Int(number), _) => write_decimal(untagged(*number), self.scale(), out),
         }
     }
 

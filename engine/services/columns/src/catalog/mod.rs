@@ -27,7 +27,7 @@ pub(crate) use sequences::{Sequences, UsedValues};
 use std::{
     cell::Cell,
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, atomic::Ordering},
 };
 pub(crate) use system::{MAX_CHECKS, MAX_KEYS, column_ids};
 pub(crate) use views::{Fixed, Recorder, Sources, plan};
@@ -135,6 +135,8 @@ pub(crate) enum Wanted {
     Table(usize),
     /// Whether all nodes support [`columnar::Details`].
     Upgrade,
+    /// Whether all nodes read the scale of a `numeric`.
+    Scales,
 }
 
 /// A call of `set_config`: the name, the value, and whether it is local to the transaction.
@@ -167,6 +169,7 @@ pub(crate) struct SceneState {
     /// The loaded tables of other services.
     own: BTreeMap<usize, Table>,
     is_upgraded: Option<bool>,
+    stores_scales: Option<bool>,
 }
 
 impl Scene {
@@ -205,6 +208,14 @@ impl Scene {
             .ok_or_else(|| self.want(Wanted::Upgrade))
     }
 
+    /// Returns whether a `numeric` without a precision may be stored with its scale. Earlier members would misread it.
+    pub fn stores_scales(&self) -> Result<bool> {
+        let is_known = self.columns.stores_scales.load(Ordering::Relaxed);
+        (is_known.then_some(true))
+            .or(self.state.stores_scales)
+            .ok_or_else(|| self.want(Wanted::Scales))
+    }
+
     /// Ends the attempt, so that the session can fetch something and try again.
     fn want(&self, wanted: Wanted) -> sql::Error {
         self.state.wanted.set(Some(wanted));
@@ -213,9 +224,20 @@ impl Scene {
 
     pub async fn fetch(&mut self, wanted: Wanted, memory: &mut Reservation) -> Result<()> {
         let columns = self.columns.clone();
-        let Wanted::Table(wanted) = wanted else {
-            self.state.is_upgraded = Some(columns.is_upgraded().await);
-            return Ok(());
+        let wanted = match wanted {
+            Wanted::Table(index) => index,
+            Wanted::Upgrade => {
+                self.state.is_upgraded = Some(columns.is_upgraded().await);
+                return Ok(());
+            }
+            Wanted::Scales => {
+                let is_supported = columns.supports(sql::SCALES_SINCE).await;
+                columns
+                    .stores_scales
+                    .fetch_or(is_supported, Ordering::Relaxed);
+                self.state.stores_scales = Some(is_supported);
+                return Ok(());
+            }
         };
         let (own, mut batches, mut last) = (&columns.own[wanted], Vec::new(), None);
         self.names.identity.check(own.scope).map_err(error_of)?;

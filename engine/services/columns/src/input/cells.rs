@@ -71,6 +71,10 @@ impl Reading {
                         Some(whole) => (ty.read(whole)?, false),
                         None => return Err(misfit("")),
                     },
+                    // The scale is dropped again unless the column has no precision.
+                    false if ty == Type::NUMERIC && !has_more => {
+                        (ty.with_scale_of(ty.read(&number)?, &number), false)
+                    }
                     false => (ty.read(&number)?, has_more && !ty.is_float()),
                 }
             }

@@ -151,6 +151,12 @@ fn is_rounded((before, from): (&Array, Type), (after, to): (&Array, Type)) -> bo
 
 /// Converts as `CAST` does, except that bytes are parsed as UTF-8 text.
 fn convert(array: &Array, from: Type, to: Type) -> Result<Array> {
+    if matches!(from, Type::Decimal(_, 1..9)) && to == Type::NUMERIC {
+        // The scale is dropped again unless the column has no precision.
+        let scaled = |value| to.with_scale(value, from.scale().into());
+        let values: Vec<Value> = cast(array, from, to)?.values().map(scaled).collect();
+        return Ok(Array::of(to, &values));
+    }
     if from != Type::Bytes || to == Type::Bytes {
         return cast(array, from, to);
     }

@@ -106,13 +106,13 @@ impl<E: Encode> Encode for WithLists<E> {
     }
 }
 
-/// An encoder that removes the trailing zeros of `numeric` without a precision before it passes rows on.
-struct Trimming {
+/// An encoder that formats each `numeric` without a precision with its own scale, before it passes rows on.
+struct WithScales {
     types: Vec<SqlType>,
     inner: Box<dyn Encode>,
 }
 
-impl Encode for Trimming {
+impl Encode for WithScales {
     fn rows(&mut self, batch: &Batch, out: &mut Vec<u8>) -> Result<()> {
         let mut batch = batch.clone();
         for (column, ty) in batch.columns.iter_mut().zip(&self.types) {
@@ -177,12 +177,12 @@ pub(crate) fn encoder(
         })
     };
     // ClickHouse's spelling removes the trailing zeros of every decimal itself.
-    let trimming = |inner: Box<dyn Encode>| -> Box<dyn Encode> {
+    let with_scales = |inner: Box<dyn Encode>| -> Box<dyn Encode> {
         if !is_ours {
             return inner;
         }
         let types = types.to_vec();
-        Box::new(Trimming { types, inner })
+        Box::new(WithScales { types, inner })
     };
     let separated = |mut lines: Separated| -> Box<dyn Encode> {
         lines.headers.extend((headers == 2).then(|| {
@@ -193,7 +193,7 @@ pub(crate) fn encoder(
                 .collect()
         }));
         if is_ours {
-            return trimming(Box::new(lines));
+            return with_scales(Box::new(lines));
         }
         lines.escaped = types.iter().map(|ty| ty.subtype.is_composite()).collect();
         Box::new(WithLists {
@@ -207,16 +207,16 @@ pub(crate) fn encoder(
             separated(Separated::csv(fields, spelling, headers > 0)),
             "text/csv; charset=utf-8",
         ),
-        "spreadsheet" if is_ours => (trimming(Box::new(Spreadsheet::new(fields))), "text/csv; charset=utf-8"),
+        "spreadsheet" if is_ours => (with_scales(Box::new(Spreadsheet::new(fields))), "text/csv; charset=utf-8"),
         "tsv" | "tabseparated" => (
             separated(Separated::tsv(fields, spelling, headers > 0)),
             "text/tab-separated-values; charset=utf-8",
         ),
-        "json" if is_ours => (trimming(json(json::Shape::Ours)), "application/json"),
+        "json" if is_ours => (with_scales(json(json::Shape::Ours)), "application/json"),
         "json" => (json(json::Shape::Objects), "application/json"),
         "jsoncompact" => (json(json::Shape::Arrays), "application/json"),
         "jsonl" | "ndjson" | "jsonlines" | "jsoneachrow" => {
-            (trimming(json(json::Shape::Lines)), "application/x-ndjson")
+            (with_scales(json(json::Shape::Lines)), "application/x-ndjson")
         }
         "parquet" => (
             exported(Exchange::Parquet)?,
@@ -236,7 +236,7 @@ pub(crate) fn encoder(
         ),
         "null" => (Box::new(Nothing), TEXT),
         _ if bare == "table" || bare.starts_with("pretty") => {
-            (trimming(Box::new(table::Table::new(fields))), TEXT)
+            (with_scales(Box::new(table::Table::new(fields))), TEXT)
         }
         _ if is_ours => return Err(holdfast_columnar::sql::ErrorKind::Unsupported.because(
             format!(

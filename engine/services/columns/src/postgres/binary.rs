@@ -72,7 +72,7 @@ pub(super) fn write(value: &Value, ty: SqlType, out: &mut Vec<u8>) -> Result<()>
         }
         None if ty.subtype.is_oid() => out.extend((value.int() as u32).to_be_bytes()),
         None if ty.subtype == Subtype::Numeric => {
-            let (ty, value) = ty.trimmed(value);
+            let (ty, value) = Type::read_decimal(&ty.show(value))?;
             write_plain(&value, ty, out);
         }
         None => {

@@ -169,7 +169,10 @@ impl Definition<'_> {
             self.add_identity(at, *identity, options)?;
         }
         let missing = self.default_value(at)?;
-        self.schema.columns[at].missing = missing.clone().unwrap_or_default();
+        let stored = missing.clone().unwrap_or_default();
+        let plain = stored.clone().untagged();
+        let keeps_scale = stored != plain && self.scene.stores_scales()?;
+        self.schema.columns[at].missing = if keeps_scale { stored } else { plain };
         Ok(missing.is_none())
     }
 

@@ -1,6 +1,9 @@
 //! Collects and checks the new rows of a statement.
 
-use super::changes::{Changes, Effect, Followup};
+use super::{
+    changes::{Changes, Effect, Followup},
+    rows::unconstrained_columns,
+};
 use crate::{catalog::Scene, job::Job, spool::Spool};
 use holdfast_columnar::{
     Inserted, Packer, Schema, Step,
@@ -46,6 +49,8 @@ pub(super) struct Sink<'a, 'j, 'd> {
     scene: &'a Scene,
     table: Destination,
     checks: Checks,
+    /// Whether the values of a `numeric` without a precision keep their scales.
+    stores_scales: bool,
     packer: Packer,
     spool: Spool,
     ends: Vec<u64>,
@@ -58,7 +63,9 @@ pub(super) struct Sink<'a, 'j, 'd> {
 impl<'a, 'j, 'd> Sink<'a, 'j, 'd> {
     pub fn new(job: &'a Job<'j, 'd>, scene: &'a Scene, table: Destination) -> Result<Self> {
         let options = &job.columns.options;
+        let has_scales = !unconstrained_columns(&table.schema).is_empty();
         Ok(Sink {
+            stores_scales: has_scales && scene.stores_scales()?,
             job,
             scene,
             checks: scene.planner().checks(&table.schema.rules(&table.name))?,
@@ -88,6 +95,9 @@ impl<'a, 'j, 'd> Sink<'a, 'j, 'd> {
         for first in (0..batch.rows).step_by(most) {
             let mut rows = batch.slice(first, most);
             rows.columns = rows.columns.into_iter().map(Array::compact).collect();
+            if !self.stores_scales {
+                rows.columns = rows.columns.into_iter().map(Array::untagged).collect();
+            }
             self.checks.check(&rows)?;
             self.rows += rows.rows as u64;
             if self.scene.names.is_temporary(&self.table.name) {

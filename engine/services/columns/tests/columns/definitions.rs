@@ -169,6 +169,14 @@ fn numeric_without_a_precision_neither_adds_nor_drops_digits() {
         INSERT INTO t (n) VALUES (0.0000000004) !! decimal places
         INSERT INTO t (n) VALUES ('4e-10') !! decimal places
         INSERT INTO t (n) VALUES (4e-10::float8) !! decimal places
+        CREATE TABLE prices (price numeric PRIMARY KEY, rate numeric DEFAULT 0.10)
+        INSERT INTO prices (price) VALUES (1.50), ('2.000'), (3)
+        INSERT INTO prices VALUES (1.5, 0) !! duplicate key
+        ALTER TABLE prices ADD fee numeric DEFAULT 1.0
+        SELECT price, price * rate + fee FROM prices ORDER BY price DESC => 3,1.30;2.000,1.20000;1.50,1.1500
+        SELECT price, price::numeric(38,9), trim_scale(price) FROM prices WHERE price = 1.5 => 1.50,1.500000000,1.5
+        CREATE TABLE totals AS SELECT sum(price) AS total, min(price) AS low FROM prices
+        SELECT * FROM totals => 6.500,1.50
         UPDATE t SET n = n / 3 !! decimal places
         UPDATE t SET n = round(n / 3, 4) WHERE n = 7 RETURNING n => 2.3333
         SELECT '{1,0.0000000004}'::numeric[] !! decimal places
@@ -178,6 +186,7 @@ fn numeric_without_a_precision_neither_adds_nor_drops_digits() {
         SELECT format_type(atttypid, atttypmod) FROM pg_attribute WHERE attrelid = 't'::regclass AND attnum > 0 ORDER BY attnum => numeric;numeric(38,9)
     ");
     assert_eq!(crate::rows(&node.engine, "SELECT max(n) FROM t"), "1000");
+    assert_eq!(crate::rows(&node.engine, "SELECT low FROM totals"), "1.50");
 }
 
 #[test]
@@ -249,7 +258,7 @@ fn copy_forces_nulls_and_rounds_no_numeric() {
     script(
         &mut client,
         "
-        SELECT * FROM t ORDER BY a => x,y,null,1.5;null,,,null
+        SELECT * FROM t ORDER BY a => x,y,null,1.50;null,,,null
         COPY t FROM STDIN (FORCE_NULL (a)) !! format text
         COPY t TO STDOUT (FORMAT csv, FORCE_NULL (a)) !! only to COPY FROM
         COPY t (a) FROM STDIN (FORMAT csv, FORCE_NULL (b)) !! is not copied

@@ -4,7 +4,7 @@ use super::{Planner, calls::planned, coerce::is_open};
 use crate::{
     Error, ErrorKind, Result, SqlType, Subtype, Type, Value,
     eval::{can_cast, cast_value},
-    expr::{Expr, Kind},
+    expr::{Expr, Kind, Op},
     input::{has_own_syntax, interval},
     parse::type_of,
     time::Interval,
@@ -184,6 +184,8 @@ impl Planner<'_> {
             Subtype::Numeric if is_text && !self.is_clickhouse() => {
                 planned(":numeric_text", Type::Text, vec![expr])
             }
+            // The column itself still has its tags, so this cast must not be optimized away.
+            Subtype::Numeric => Expr::call(Op::Cast, from.ty, vec![expr]),
             Subtype::Jsonb if to.ty.is_number() || to.ty == Type::Bool => {
                 let text = planned(":json_scalar", Type::Text, vec![expr]);
                 if to.ty.is_integer() {
@@ -249,12 +251,18 @@ impl Planner<'_> {
                 })
             }
             Subtype::Numeric if !self.is_clickhouse() => {
-                let plain = self.without_subtype(expr, to)?;
+                let plain = if from.subtype == Subtype::Numeric {
+                    expr
+                } else {
+                    self.without_subtype(expr, to)?
+                };
                 let may_round = plain.ty == Type::Text
                     || plain.ty.is_float()
                     || plain.ty.scale() > to.ty.scale();
                 if may_round {
                     checked(planned(":numeric", to.ty, vec![plain]), is_constant)
+                } else if plain.ty.digits().is_some() {
+                    checked(plain.rescaled(to.ty), is_constant)
                 } else {
                     self.convert(plain, to.ty)
                 }
@@ -280,6 +288,11 @@ impl Planner<'_> {
                     planned("rpad", Type::Text, vec![expr, Expr::int(length.into())])
                         .refined(subtype),
                 )
+            }
+            // ClickHouse shows no trailing zeros.
+            Subtype::Numeric if self.is_clickhouse() => {
+                let ty = expr.ty;
+                self.convert(expr, ty)
             }
             Subtype::Record | Subtype::Vector => self.convert(expr, Type::Text),
             Subtype::Map(..) if !self.is_clickhouse() => self.call("to_json", vec![expr]),

@@ -642,7 +642,7 @@ impl<'a> Planner<'a> {
             .extract_if(.., |item| {
                 item.value().is_some_and(|value| !value.is_null())
             })
-            .filter_map(|item| item.value().cloned())
+            .filter_map(|item| item.value().cloned().map(Value::untagged))
             .collect();
         constants.sort();
         constants.dedup();

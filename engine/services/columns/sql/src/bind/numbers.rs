@@ -2,7 +2,7 @@
 
 use super::{calls::planned, coerce::narrowest};
 use crate::{
-    Type,
+    Subtype, Type,
     expr::{Arithmetic, Expr, Op},
 };
 
@@ -52,9 +52,11 @@ pub(super) fn numbers(op: Arithmetic, left: Expr, right: Expr) -> Expr {
         Arithmetic::Divide => quotient(left_whole + right_scale, left, right),
         Arithmetic::Add | Arithmetic::Subtract | Arithmetic::Remainder => {
             let scale = left_scale.max(right_scale);
-            let scaled = |side: Expr, whole| match side.ty.scale() == scale {
-                true => side,
-                false => side.cast(Type::decimal(whole, scale)),
+            let has_scale = [left.subtype, right.subtype].contains(&Subtype::Numeric);
+            let scaled = |side: Expr, whole| match side.ty.scale() {
+                own if own == scale => side,
+                _ if has_scale => side.rescaled(Type::Decimal(Type::MAX_DIGITS, scale)),
+                _ => side.cast(Type::decimal(whole, scale)),
             };
             call(
                 Type::decimal(left_whole.max(right_whole) + 1, scale),

@@ -206,16 +206,7 @@ impl Planner<'_> {
         let plain = |ty, left, right| Expr::call(Op::Arithmetic(op), ty, vec![left, right]);
         let is_moment = |ty: Type| ty == Date || ty.is_timestamp();
         Ok(match (left.ty, op, right.ty) {
-            (one, _, other) if one.is_number() && other.is_number() => {
-                let is_unconstrained =
-                    op != Divide && [left.subtype, right.subtype].contains(&Subtype::Numeric);
-                match numbers(op, left, right) {
-                    result if is_unconstrained && !result.ty.is_float() => {
-                        result.refined(Subtype::Numeric)
-                    }
-                    result => result,
-                }
-            }
+            (one, _, other) if one.is_number() && other.is_number() => numbers(op, left, right),
             (Date, Add | Subtract, days) if days.is_number() => {
                 plain(Date, left, self.coerce(right, Int64)?)
             }

@@ -65,10 +65,10 @@ impl<'a> Planner<'a> {
                 all[0] = number;
                 self.listed(name, all)?
             }
-            ("trim_scale", [number]) if let Some((whole, scale)) = number.ty.digits() => number
-                .clone()
-                .cast(Type::decimal(whole, scale))
-                .refined(Subtype::Numeric),
+            ("trim_scale", [number]) if number.ty.digits().is_some() => {
+                let ty = Type::Decimal(Type::MAX_DIGITS, number.ty.scale());
+                planned(":trim_scale", ty, all)
+            }
             ("regexp_replace", [_, _, _, start, ..]) if start.ty.is_integer() => {
                 self.listed(":regexp_replace", all)?
             }

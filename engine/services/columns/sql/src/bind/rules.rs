@@ -115,7 +115,7 @@ impl Completion {
         let columns = self
             .0
             .iter()
-            .map(|value| value.eval(batch))
+            .map(|value| value.eval_scaled(batch))
             .collect::<Result<_>>()?;
         Ok(Batch {
             rows: batch.rows,
@@ -218,7 +218,15 @@ impl<'a> Planner<'a> {
     pub fn completion(&mut self, rules: &TableRules, given: &[usize]) -> Result<Completion> {
         let inputs: Vec<Var> = given
             .iter()
-            .map(|at| self.var("", rules.columns[*at].field.ty, true))
+            .map(|at| {
+                let column = &rules.columns[*at];
+                let mut input = self.var("", column.field.ty, true);
+                // These values arrive with their scales.
+                if column.subtype == Subtype::Numeric {
+                    input.subtype = column.subtype;
+                }
+                input
+            })
             .collect();
         let mut values = Vec::new();
         for (at, column) in rules.columns.iter().enumerate() {

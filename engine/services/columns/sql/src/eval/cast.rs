@@ -27,6 +27,9 @@ pub fn cast(array: &Array, from: Type, to: Type) -> Result<Array> {
     if !can_cast(from, to) && array.validity().is_none_or(|valid| valid.set_bits() > 0) {
         return Err(ErrorKind::Type.because(format!("cannot cast {from} to {to}")));
     }
+    if from == to {
+        return Ok(array.clone());
+    }
     let batch = Batch {
         rows: array.len(),
         columns: vec![array.clone()],
@@ -72,6 +75,7 @@ pub(super) fn cast_narrow(array: &Array, from: Type, to: Type) -> Result<Array> 
 }
 
 pub(crate) fn cast_value(value: Value, from: Type, to: Type) -> Result<Value> {
+    let value = value.untagged();
     let too_large = || to.out_of_range(&from.show(&value));
     let number = match (&value, to) {
         _ if value.is_null() || from == to => return Ok(value),

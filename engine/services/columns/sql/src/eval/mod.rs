@@ -6,9 +6,10 @@ mod pattern;
 mod posix;
 
 use crate::{
-    Array, Batch, Bitmap, Builder, ErrorKind, ExternalFunction, Result, Type, Value, bits,
-    expr::{Comparison, Expr, Kind, Op},
+    Array, Batch, Bitmap, Builder, ErrorKind, ExternalFunction, Result, Subtype, Type, Value, bits,
+    expr::{Arithmetic, Comparison, Expr, Kind, Op},
     functions::{Call, Function},
+    scale::untagged,
 };
 pub(crate) use arithmetic::{division_by_zero, round_division};
 pub use cast::cast;
@@ -30,6 +31,11 @@ impl Expr {
         Ok(self.compute(batch)?.spread(batch.rows))
     }
 
+    /// Evaluates the expression for each row. A `numeric` without a precision keeps its [scale](crate::scale).
+    pub fn eval_scaled(&self, batch: &Batch) -> Result<Array> {
+        Ok(self.widened(self.compute_scaled(batch)?).spread(batch.rows))
+    }
+
     /// Evaluates the expression for each row. Wide decimals may be stored in 64 bits.
     pub fn eval_narrow(&self, batch: &Batch) -> Result<Array> {
         Ok(self.compute_narrow(batch)?.spread(batch.rows))
@@ -41,7 +47,11 @@ impl Expr {
     }
 
     fn compute(&self, batch: &Batch) -> Result<Array> {
-        Ok(match self.compute_narrow(batch)? {
+        Ok(self.widened(self.compute_narrow(batch)?))
+    }
+
+    fn widened(&self, array: Array) -> Array {
+        match array {
             Array::Int(narrow) if self.ty.is_wide() => {
                 let wide = narrow
                     .values()
@@ -53,12 +63,54 @@ impl Expr {
                 )
             }
             array => array,
-        })
+        }
+    }
+
+    fn compute_scaled(&self, batch: &Batch) -> Result<Array> {
+        if self.subtype == Subtype::Numeric {
+            self.compute_node(batch)
+        } else {
+            self.compute_narrow(batch)
+        }
     }
 
     /// Keeps wide decimals in 64 bits where possible: most values are small, and 64-bit arithmetic is several times
     /// faster.
     fn compute_narrow(&self, batch: &Batch) -> Result<Array> {
+        self.compute_node(batch).map(Array::untagged)
+    }
+
+    /// Tags a result with the scale of each row, if its type has one.
+    fn with_scales(&self, result: Array, scale: impl Fn(usize) -> u8) -> Array {
+        if self.subtype == Subtype::Numeric {
+            result.tagged(self.ty, scale)
+        } else {
+            result
+        }
+    }
+
+    fn compute_arithmetic(&self, op: Arithmetic, sides: &[Expr], batch: &Batch) -> Result<Array> {
+        let operand = |side: &Expr| {
+            let array = side.compute_scaled(batch)?;
+            check_finite(&array, side.ty, op.symbol()).map(|()| array)
+        };
+        let operands = [operand(&sides[0])?, operand(&sides[1])?];
+        let [left, right] = operands.clone().map(Array::untagged);
+        let result = arithmetic::compute(op, &left, &right, self.ty)?;
+
+        Ok(self.with_scales(result, |row| {
+            let [left, right] =
+                [0, 1].map(|side| sides[side].sql_type().scale_of(operands[side].int_at(row)));
+            if op == Arithmetic::Multiply {
+                left + right
+            } else {
+                left.max(right)
+            }
+        }))
+    }
+
+    /// Computes values that may be tagged with their scales.
+    fn compute_node(&self, batch: &Batch) -> Result<Array> {
         let (op, arguments) = match &self.kind {
             _ if batch.rows == 0 => return Ok(Builder::new(self.ty).finish()),
             Kind::Column(place) => return Ok(batch.columns[*place].clone()),
@@ -91,23 +143,12 @@ impl Expr {
                 &first()?,
                 &arguments[1].compute(batch)?,
             )),
-            Op::Arithmetic(op) => {
-                let operand = |argument: &Expr| {
-                    let array = argument.compute_narrow(batch)?;
-                    check_finite(&array, argument.ty, op.symbol()).map(|()| array)
-                };
-                arithmetic::compute(
-                    *op,
-                    &operand(&arguments[0])?,
-                    &operand(&arguments[1])?,
-                    self.ty,
-                )
+            Op::Arithmetic(op) => self.compute_arithmetic(*op, arguments, batch),
+            Op::Cast => {
+                let (input, from) = (arguments[0].compute_scaled(batch)?, arguments[0].sql_type());
+                let result = cast::cast_narrow(&input.clone().untagged(), from.ty, self.ty)?;
+                Ok(self.with_scales(result, |row| from.scale_of(input.int_at(row))))
             }
-            Op::Cast => cast::cast_narrow(
-                &arguments[0].compute_narrow(batch)?,
-                arguments[0].ty,
-                self.ty,
-            ),
             Op::TryCast => {
                 let values: Vec<Value> = first()?
                     .values()
@@ -131,8 +172,8 @@ impl Expr {
                         ..*part
                     })
                 });
-                batch.columns.push(arguments[0].eval(&batch)?);
-                body.compute_narrow(&batch)
+                batch.columns.push(arguments[0].eval_scaled(&batch)?);
+                body.compute_scaled(&batch)
             }
             Op::Random(counter) => {
                 let first = counter.0.fetch_add(batch.rows as u64, Ordering::Relaxed);
@@ -151,7 +192,7 @@ impl Expr {
     /// Evaluates the expression for the given rows only, since other rows might cause an error.
     fn eval_at(&self, batch: &Batch, rows: &[u32]) -> Result<Array> {
         if rows.len() == batch.rows {
-            return self.eval(batch);
+            return self.eval_scaled(batch);
         }
         let used = self.columns();
         let column = |(place, array): (usize, &Array)| {
@@ -161,7 +202,7 @@ impl Expr {
                 array.clone()
             }
         };
-        self.eval(&Batch {
+        self.eval_scaled(&Batch {
             rows: rows.len(),
             columns: batch.columns.iter().enumerate().map(column).collect(),
         })
@@ -329,7 +370,13 @@ fn among(array: &Array, ty: Type, values: &[Value]) -> Bitmap {
 fn call(function: &Function, arguments: &[Expr], ty: Type, batch: &Batch) -> Result<Array> {
     let arrays = arguments
         .iter()
-        .map(|argument| argument.compute(batch))
+        .map(|argument| {
+            if function.keeps_scale {
+                argument.compute_scaled(batch)
+            } else {
+                argument.compute(batch)
+            }
+        })
         .collect::<Result<Vec<_>>>()?;
     let mut call = Call::new(
         arrays.iter().map(|array| array.get(0)).collect(),
@@ -361,7 +408,7 @@ fn call(function: &Function, arguments: &[Expr], ty: Type, batch: &Batch) -> Res
             true => (function.run)(&mut call)?,
             false => Value::Null,
         };
-        if matches!(result, Value::Int(number) if !ty.holds(number)) {
+        if matches!(result, Value::Int(number) if !ty.holds(untagged(number))) {
             return Err(ty.out_of_range(&format!("the result of {}", function.name())));
         }
         bytes += result.bytes().len();

@@ -1,7 +1,10 @@
 //! Decimal quotients and products that need rounding. They are computed in 256 bits.
 
 use super::{Call, Function, Takes, function};
-use crate::{Result, Type, Value, eval::division_by_zero, numeric::places, types::power};
+use crate::{
+    Result, Subtype, Type, Value, eval::division_by_zero, numeric::places, scale::untagged,
+    types::power,
+};
 use ethnum::I256;
 
 const SIGNIFICANT_DIGITS: i32 = 16;
@@ -10,16 +13,16 @@ const OPERANDS: &[Takes] = &[Takes::Number, Takes::Number];
 // The planner chooses the precision and scale of the results.
 pub(super) const ALL: &[Function] =
     &[
-        function(":quotient", OPERANDS, Type::NUMERIC, quotient),
-        function(":product", OPERANDS, Type::NUMERIC, product),
-        function(":numeric", &[Takes::Any], Type::NUMERIC, |c| {
-            c.result.read_exactly(&digits(c))
-        }),
+        function(":quotient", OPERANDS, Type::NUMERIC, quotient).keeping_scale(),
+        function(":product", OPERANDS, Type::NUMERIC, product).keeping_scale(),
+        function(":numeric", &[Takes::Any], Type::NUMERIC, exact)
+            .keeping_scale()
+            .refined(Subtype::Numeric),
         function(":float_numeric", &[Takes::Any], Type::NUMERIC, |c| match c
             .result
             .read(&digits(c))?
         {
-            Value::Int(0) => c.result.read_exactly(&digits(c)),
+            Value::Int(0) => exact(c),
             rounded => Ok(rounded),
         }),
         // Returns an array unchanged, unless `numeric[]` would round an element.
@@ -38,14 +41,31 @@ pub(super) const ALL: &[Function] =
         ),
         function(":numeric_text", &[Takes::Number], Type::Text, |c| {
             Ok(c.sql_type(0).show(&c.values[0]).into())
-        }),
+        })
+        .keeping_scale(),
+        // The argument has no tag, and so no trailing zeros.
+        function(":trim_scale", &[Takes::Number], Type::NUMERIC, |c| {
+            Ok(c.values[0].clone())
+        })
+        .refined(Subtype::Numeric),
         function("pg:scale", &[Takes::Number], Type::Int32, |c| {
             Ok(places(&digits(c)).0.into())
-        }),
+        })
+        .keeping_scale(),
         function("pg:min_scale", &[Takes::Number], Type::Int32, |c| {
             Ok(places(&digits(c)).1.into())
         }),
     ];
+
+/// Converts the argument without rounding it. A float has no scale to keep.
+fn exact(call: &mut Call) -> Result<Value> {
+    let value = call.result.read_exactly(&digits(call))?;
+    Ok(if call.types[0].is_float() {
+        value.untagged()
+    } else {
+        value
+    })
+}
 
 /// Returns the digits of the argument. As in PostgreSQL, a float has only those that its type guarantees.
 fn digits(call: &Call) -> String {
@@ -74,7 +94,15 @@ fn truncated(call: &mut Call) -> Result<Value> {
 
 /// Returns the unscaled value and the scale of an argument.
 fn operand(call: &Call, at: usize) -> (i128, i32) {
-    (call.values[at].int(), call.types[at].scale().into())
+    (
+        untagged(call.values[at].int()),
+        call.types[at].scale().into(),
+    )
+}
+
+/// Returns the number of decimal places that an argument shows.
+fn shown_scale(call: &Call, at: usize) -> i32 {
+    call.sql_type(at).scale_of(call.values[at].int()).into()
 }
 
 /// Multiplies a non-negative number by 10 to the power of `digits`, if that is positive.
@@ -119,7 +147,11 @@ fn leading_digit((number, scale): (i128, i32)) -> (i32, i128) {
 }
 
 /// Returns the decimal places of a number, without the groups of four zeros that pad an earlier quotient.
-fn used_places((number, scale): (i128, i32)) -> i32 {
+fn used_places(call: &Call, at: usize) -> i32 {
+    if call.subtypes[at] == Subtype::Numeric {
+        return shown_scale(call, at);
+    }
+    let (number, scale) = operand(call, at);
     let mut shorter = (SIGNIFICANT_DIGITS..scale).step_by(4);
     shorter
         .find(|places| number % power((scale - places) as u8) == 0)
@@ -137,14 +169,14 @@ fn quotient(call: &mut Call) -> Result<Value> {
     let position = one.0 - other.0 - i32::from(one.1 <= other.1);
     let scale = i32::from(call.result.scale());
     let places = (SIGNIFICANT_DIGITS - 4 * position)
-        .max(used_places(dividend))
-        .max(used_places(divisor))
+        .max(used_places(call, 0))
+        .max(used_places(call, 1))
         .min(scale);
 
     let digits = places - dividend.1 + divisor.1;
     let quotient = divide(dividend.0.into(), divisor.0.into(), digits)
         .and_then(|quotient| quotient.checked_mul(power((scale - places) as u8)));
-    Ok(Value::Int(quotient.unwrap_or(i128::MAX)))
+    Ok(tagged(call, quotient, places))
 }
 
 fn product(call: &mut Call) -> Result<Value> {
@@ -155,5 +187,12 @@ fn product(call: &mut Call) -> Result<Value> {
         I256::ONE,
         digits,
     );
-    Ok(Value::Int(product.unwrap_or(i128::MAX)))
+    let shown = shown_scale(call, 0) + shown_scale(call, 1);
+    Ok(tagged(call, product, shown.min(call.result.scale().into())))
+}
+
+/// Returns a result that shows `scale` places, or one that the caller rejects as out of range.
+fn tagged(call: &Call, result: Option<i128>, scale: i32) -> Value {
+    let result = result.filter(|number| call.result.holds(*number));
+    Value::Int(result.map_or(i128::MAX, |number| call.result.tagged(number, scale as u8)))
 }

@@ -24,6 +24,7 @@ pub(super) const ALL: &[Function] = &[
     function(":to_json", &[ANY], Type::Json, |c| {
         json::of_value(c.sql_type(0), &c.values[0]).map(Value::from)
     })
+    .keeping_scale()
     .taking_nulls(),
     function(":json_member", &[JSON, ANY], Type::Json, |c| {
         let text = c.text(0);

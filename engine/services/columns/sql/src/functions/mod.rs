@@ -70,6 +70,8 @@ pub(crate) struct Function {
     pub takes_nulls: bool,
     /// Whether the result can be null even if no argument is.
     pub makes_nulls: bool,
+    /// Whether the function is called with tagged [scales](crate::scale), and may tag its result.
+    pub keeps_scale: bool,
     pub run: Run,
 }
 
@@ -96,6 +98,7 @@ const fn function(
         subtype: Subtype::None,
         takes_nulls: false,
         makes_nulls: false,
+        keeps_scale: false,
         run,
     }
 }
@@ -164,6 +167,13 @@ impl Function {
     const fn taking_nulls(self) -> Function {
         Function {
             takes_nulls: true,
+            ..self
+        }
+    }
+
+    const fn keeping_scale(self) -> Function {
+        Function {
+            keeps_scale: true,
             ..self
         }
     }

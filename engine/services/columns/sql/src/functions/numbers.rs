@@ -6,8 +6,10 @@ use crate::{
     Type::{self, Bool, Float64, Int32, Int64},
     Value,
     eval::{cast_value, round_division},
+    scale::untagged,
     types::power,
 };
+use std::cmp::Ordering;
 
 const NUMBER: Takes = Takes::Number;
 
@@ -18,6 +20,7 @@ pub(super) const ALL: &[Function] = &[
             _ => c.float(0).abs().into(),
         })
     })
+    .keeping_scale()
     .typed_as(0),
     function("sign", &[FLOAT], Int32, |c| {
         Ok((i64::from(c.float(0) > 0.0) - i64::from(c.float(0) < 0.0)).into())
@@ -133,23 +136,37 @@ pub(super) const ALL: &[Function] = &[
     }),
     // The planner converts their arguments to a common type.
     function("greatest", &[Takes::Any], Float64, |c| {
-        Ok(c.values
-            .iter()
-            .filter(|value| !value.is_null())
-            .max()
-            .cloned()
-            .unwrap_or_default())
+        Ok(extreme(c, Ordering::Greater))
     })
+    .keeping_scale()
     .repeating()
     .taking_nulls()
     .typed_as(0),
     function("least", &[Takes::Any], Float64, |c| {
-        Ok(c.values.iter().min().cloned().unwrap_or_default())
+        Ok(extreme(c, Ordering::Less))
     })
+    .keeping_scale()
     .repeating()
     .taking_nulls()
     .typed_as(0),
 ];
+
+/// Returns the first of the largest or smallest arguments that are not null.
+fn extreme(call: &Call, wanted: Ordering) -> Value {
+    let order = |one: &Value, other: &Value| match (one, other) {
+        (Value::Int(one), Value::Int(other)) => untagged(*one).cmp(&untagged(*other)),
+        _ => one.cmp(other),
+    };
+    let values = call.values.iter().filter(|value| !value.is_null());
+    let best = values.reduce(|best, value| {
+        if order(value, best) == wanted {
+            value
+        } else {
+            best
+        }
+    });
+    best.cloned().unwrap_or_default()
+}
 
 /// Rejects a non-finite result if all arguments are finite.
 pub(super) fn defined(call: &Call, name: &str, result: f64) -> Result<Value> {
@@ -201,11 +218,12 @@ fn rounded(call: &Call, exactly: fn(i128, i128) -> i128, float: fn(f64) -> f64) 
         }
         _ => 0,
     };
-    cast_value(
+    let result = cast_value(
         Value::Int(number),
         Type::Decimal(Type::MAX_DIGITS, ty.scale()),
         call.result,
-    )
+    )?;
+    Ok(call.result.with_scale(result, digits))
 }
 
 fn width_bucket(call: &mut Call) -> Result<Value> {

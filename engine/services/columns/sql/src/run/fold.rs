@@ -24,6 +24,8 @@ pub(super) struct Folder {
     unseen: Option<(Run, Vec<Batch>)>,
     /// The number of skipped rows in each group. Trailing groups with none may be absent.
     left_out: Vec<u64>,
+    /// For a sum of `numeric` without a precision: the largest scale in each group.
+    scales: Vec<u8>,
     state: State,
     /// The memory used by strings and rows in the state.
     bytes: usize,
@@ -92,6 +94,7 @@ impl Folder {
             seen: Keys::default(),
             unseen: None,
             left_out: Vec::new(),
+            scales: Vec::new(),
             state,
             bytes: 0,
         }
@@ -101,6 +104,7 @@ impl Folder {
         self.bytes
             + self.seen.size()
             + self.left_out.len() * 8
+            + self.scales.len()
             + match &self.state {
                 State::Count | State::Rows(_) => 0,
                 State::Sum(sums) => size_of_val(&sums[..]),
@@ -123,8 +127,13 @@ impl Folder {
             {
                 return Ok(());
             }
+            Fold::Sum if self.call.argument.subtype == Subtype::Numeric => {
+                let values = self.call.argument.eval_scaled(batch)?;
+                self.note_scales(&values, groups, count);
+                values.untagged()
+            }
             Fold::Sum if !self.call.distinct => self.call.argument.eval_narrow(batch)?,
-            _ => self.call.argument.eval(batch)?,
+            _ => self.call.argument.eval_scaled(batch)?,
         };
         let numbered = || Array::ints(groups.iter().map(|group| i64::from(*group)).collect());
         if self.call.distinct {
@@ -157,7 +166,11 @@ impl Folder {
         }
         let valid = values.validity().cloned();
         if let State::Rows(rows) = &mut self.state {
-            let keys = self.call.order.iter().map(|key| key.expr.eval(batch));
+            let keys = self
+                .call
+                .order
+                .iter()
+                .map(|key| key.expr.eval_scaled(batch));
             let all = Batch {
                 rows: batch.rows,
                 columns: [Ok(numbered()), Ok(values)]
@@ -187,6 +200,15 @@ impl Folder {
                 .collect::<Vec<_>>(),
             count,
         )
+    }
+
+    fn note_scales(&mut self, values: &Array, groups: &[u32], count: usize) {
+        let ty = self.call.argument.sql_type();
+        self.scales.resize(count, 0);
+        for row in (0..groups.len()).filter(|row| !values.is_null(*row)) {
+            let scale = &mut self.scales[groups[row] as usize];
+            *scale = ty.scale_of(values.int_at(row)).max(*scale);
+        }
     }
 
     fn grow(&mut self, count: usize) {
@@ -270,6 +292,12 @@ impl Folder {
         places()
             .zip(other.left_out)
             .for_each(|(group, left_out)| self.left_out[group] += left_out);
+        if !other.scales.is_empty() {
+            self.scales.resize(count, 0);
+            for (group, scale) in places().zip(other.scales) {
+                self.scales[group] = self.scales[group].max(scale);
+            }
+        }
 
         match (&mut self.state, other.state) {
             (State::Count, _) => {}
@@ -396,7 +424,12 @@ impl Folder {
                 (State::Count, _) => Value::Int(count.into()),
                 (State::Values(values), _) => std::mem::take(&mut values[group]),
                 _ if count == 0 => Value::Null,
-                (State::Sum(sums), _) if self.ty.holds(sums[group]) => Value::Int(sums[group]),
+                (State::Sum(sums), _) if self.ty.holds(sums[group]) => {
+                    let scale = self.scales.get(group);
+                    Value::Int(
+                        scale.map_or(sums[group], |scale| self.ty.tagged(sums[group], *scale)),
+                    )
+                }
                 (State::Sum(_), _) => return Err(self.ty.out_of_range("a sum")),
                 (State::FloatSum(sums), _) => sums[group].value().into(),
                 (State::Moments(sums), Fold::Variance(fewer)) => {

@@ -1,6 +1,6 @@
 //! The groups of an aggregation that are in memory.
 
-use super::{Context, eval_all, fold::Folder, keys::Keys, memory::check_rows};
+use super::{Context, eval_outputs, fold::Folder, keys::Keys, memory::check_rows};
 use crate::{Batch, Result, Type, expr::Expr, plan};
 use std::{collections::VecDeque, sync::Arc};
 
@@ -66,7 +66,7 @@ impl Groups {
     pub fn add(&mut self, batch: &Batch) -> Result<()> {
         let numbers = self.insert(&Batch {
             rows: batch.rows,
-            columns: eval_all(&self.grouping.keys, batch)?,
+            columns: eval_outputs(&self.grouping.keys, batch)?,
         })?;
         self.add_to(batch, &numbers)
     }

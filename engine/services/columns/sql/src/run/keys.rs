@@ -1,7 +1,7 @@
 //! Assigns dense ids to the distinct keys of groups and joins in order of first appearance, so that results never
 //! depend on hash values.
 
-use crate::{Array, array::ViewCache};
+use crate::{Array, array::ViewCache, scale::untagged};
 use hashbrown::HashTable;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -312,7 +312,8 @@ fn encode(
                 .zip(array.values().iter())
                 .for_each(|(key, value)| key[at] = *value as u64),
             Array::Wide(array) => keys.zip(array.values().iter()).for_each(|(key, value)| {
-                (key[at], key[at + 1]) = (*value as u64, (*value >> 64) as u64)
+                let value = untagged(*value);
+                (key[at], key[at + 1]) = (value as u64, (value >> 64) as u64)
             }),
             Array::Float(array) => keys.zip(array.values().iter()).for_each(|(key, value)| {
                 key[at] = if value.is_nan() {

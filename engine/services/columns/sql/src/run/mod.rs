@@ -181,6 +181,11 @@ fn eval_all(exprs: &[Expr], batch: &Batch) -> Result<Vec<Array>> {
     exprs.iter().map(|expr| expr.eval(batch)).collect()
 }
 
+/// Evaluates the values of output columns, which keep their scales.
+fn eval_outputs(exprs: &[Expr], batch: &Batch) -> Result<Vec<Array>> {
+    exprs.iter().map(|expr| expr.eval_scaled(batch)).collect()
+}
+
 /// Replaces the column ids in an expression with column indexes.
 pub(crate) fn placed(mut expr: Expr, columns: &[Var]) -> Expr {
     expr.replace(&mut |part| {

@@ -10,6 +10,7 @@ use crate::{
     Array, Batch, Result, Subtype,
     expr::{Comparison, Expr, Op},
     plan::SortKey,
+    scale::untagged,
 };
 use std::cmp::Ordering;
 
@@ -95,7 +96,7 @@ impl Order {
             Array::Bool(array) => array.value(row).into(),
             Array::Int(array) => array.value(row) as u64 ^ 1 << 63,
             Array::Wide(array) => {
-                array.value(row).clamp(i64::MIN.into(), i64::MAX.into()) as u64 ^ 1 << 63
+                untagged(array.value(row)).clamp(i64::MIN.into(), i64::MAX.into()) as u64 ^ 1 << 63
             }
             Array::Float(array) => crate::value::ordered_bits(array.value(row)),
             Array::Text(array) => array

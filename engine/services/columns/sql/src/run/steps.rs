@@ -1,7 +1,7 @@
 //! Streaming operators, which process one batch at a time.
 
 use super::{
-    Context, Cursor, Input, KeySet, Reservation, Step, build, eval_all, parallel::Part, place,
+    Context, Cursor, Input, KeySet, Reservation, Step, build, eval_outputs, parallel::Part, place,
     placed,
 };
 use crate::{
@@ -70,7 +70,7 @@ impl Step for Project {
         let computed = |batch: Batch| {
             Ok(Batch {
                 rows: batch.rows,
-                columns: eval_all(&self.1, &batch)?,
+                columns: eval_outputs(&self.1, &batch)?,
             })
         };
         self.0.next(context)?.map(computed).transpose()

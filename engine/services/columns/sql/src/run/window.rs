@@ -8,10 +8,11 @@ use super::{
     spill::{MAX_LEVELS, Partitions},
 };
 use crate::{
-    Array, Batch, ErrorKind, Result, Type, Value,
+    Array, Batch, ErrorKind, Result, SqlType, Subtype, Type, Value,
     eval::MAX_TEXT_BYTES,
     expr::{Expr, Var},
     plan::{Edge, Exclusion, Fold, SortKey, Window, WindowFunction},
+    scale::untagged,
 };
 use std::ops::Range;
 
@@ -92,7 +93,7 @@ fn compute(window: &Window, ty: Type, all: &Batch, context: &Context<'_>) -> Res
     let arguments = window
         .arguments
         .iter()
-        .map(|argument| argument.eval(all))
+        .map(|argument| argument.eval_scaled(all))
         .collect::<Result<Vec<_>>>()?;
     let key = window
         .order
@@ -129,7 +130,9 @@ fn compute(window: &Window, ty: Type, all: &Batch, context: &Context<'_>) -> Res
             (walk.peers, walk.rank) = (walk.peers.end..walk.peers.end + peers.len(), walk.rank + 1);
             for (at, row) in walk.peers.clone().zip(peers) {
                 results[*row as usize] = match walk.result(at) {
-                    Value::Int(number) if !ty.holds(number) => return Err(ty.out_of_range("a sum")),
+                    Value::Int(number) if !ty.holds(untagged(number)) => {
+                        return Err(ty.out_of_range("a sum"));
+                    }
                     result => result,
                 };
                 if let WindowFunction::Fold(Fold::Joined(_)) = window.function {
@@ -266,14 +269,15 @@ impl Walk<'_> {
             }
             WindowFunction::Fold(fold) => {
                 let (values, rows) = (&self.arguments[0], self.rows);
-                let value = |at: usize| values.get(rows[at] as usize);
+                let ty = self.window.arguments[0].sql_type();
+                let value = |at: usize| Partial::of(values.get(rows[at] as usize), ty);
                 let [before, current, after] = frame;
                 let mut all = self.sliding[0].over(before, fold, &value);
                 if self.window.exclusion.is_some() {
-                    all = current.fold(all, |all, at| all.with(&Partial::of(value(at)), fold));
+                    all = current.fold(all, |all, at| all.with(&value(at), fold));
                     all = all.with(&self.sliding[1].over(after, fold, &value), fold);
                 }
-                all.finish(fold)
+                all.finish(fold, ty)
             }
         }
     }
@@ -283,46 +287,56 @@ impl Walk<'_> {
 #[derive(Clone, Default)]
 struct Partial {
     value: Value,
+    /// The scale of `value`, if it is a `numeric` without a precision.
+    scale: u8,
     sum: Precise,
     squares: Precise,
     count: i64,
 }
 
 impl Partial {
-    fn of(value: Value) -> Partial {
+    fn of(value: Value, ty: SqlType) -> Partial {
         let sum = Precise::of(value.float());
         Partial {
             sum,
             squares: sum.times(sum),
             count: (!value.is_null()).into(),
-            value,
+            scale: ty.scale_of(value.int()),
+            value: value.untagged(),
         }
     }
 
     fn with(&self, other: &Partial, fold: &Fold) -> Partial {
-        let value = match (fold, &self.value, &other.value) {
-            (_, Value::Null, only) | (_, only, Value::Null) => only.clone(),
-            (Fold::Sum, Value::Int(one), Value::Int(other)) => {
-                Value::Int(one.saturating_add(*other))
-            }
-            (Fold::Max, one, other) => one.max(other).clone(),
-            (_, one, other) => one.min(other).clone(),
+        let taken = |from: &Partial| (from.value.clone(), from.scale);
+        let (value, scale) = match (fold, &self.value, &other.value) {
+            (_, Value::Null, _) => taken(other),
+            (_, _, Value::Null) => taken(self),
+            (Fold::Sum, Value::Int(one), Value::Int(two)) => (
+                Value::Int(one.saturating_add(*two)),
+                self.scale.max(other.scale),
+            ),
+            (Fold::Max, one, two) => taken(if one > two { self } else { other }),
+            (_, one, two) => taken(if one <= two { self } else { other }),
         };
         Partial {
             value,
+            scale,
             sum: self.sum.plus(other.sum),
             squares: self.squares.plus(other.squares),
             count: self.count + other.count,
         }
     }
 
-    fn finish(self, fold: &Fold) -> Value {
+    fn finish(self, fold: &Fold, ty: SqlType) -> Value {
         match (fold, self.value) {
             (Fold::Count, _) => self.count.into(),
             (Fold::Variance(fewer), _) => {
                 variance([self.sum, self.squares], self.count as u64, *fewer)
             }
             (Fold::Sum, Value::Float(_)) => self.sum.value().into(),
+            (_, Value::Int(number)) if ty.subtype == Subtype::Numeric => {
+                Value::Int(ty.ty.tagged(number, self.scale))
+            }
             (_, value) => value,
         }
     }
@@ -342,18 +356,17 @@ impl Sliding {
         &mut self,
         frame: Range<usize>,
         fold: &Fold,
-        value: &dyn Fn(usize) -> Value,
+        value: &dyn Fn(usize) -> Partial,
     ) -> Partial {
         for at in self.frame.end..frame.end {
-            self.newer = self.newer.with(&Partial::of(value(at)), fold);
+            self.newer = self.newer.with(&value(at), fold);
         }
         for oldest in self.frame.start..frame.start {
             if self.older.is_empty() {
                 self.newer = Partial::default();
                 for at in (oldest..frame.end).rev() {
-                    self.older.push(
-                        Partial::of(value(at)).with(self.older.last().unwrap_or(&self.newer), fold),
-                    );
+                    self.older
+                        .push(value(at).with(self.older.last().unwrap_or(&self.newer), fold));
                 }
             }
             self.older.pop();

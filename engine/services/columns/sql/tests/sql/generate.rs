@@ -6,7 +6,11 @@ use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 /// `@` is the table in scope. `<y:name>` applies a rule with table `y` in scope. The alternatives before a line with
 /// `-` are not recursive. `⟦`, `⟧`, `¦` and `©` stand for `[`, `]`, `|` and `@`.
 const GRAMMAR: &str = include_str!("grammar.txt");
-const COLUMNS: &str = "id int, k int, n bigint, m numeric(9,2), f float8, t text, d date, ts timestamp, tz timestamptz, b bool, r int[], j jsonb";
+const COLUMNS: &str = "id int, k int, n bigint, m numeric(9,2), f float8, t text, d date, ts timestamp, tz timestamptz, b bool, r int[], j jsonb, u numeric";
+/// Some of them are equal, but have different scales.
+const NUMERICS: [&str; 10] = [
+    "1.5", "1.50", "'1.500'", "0", "0.00", "-2.250", "100", "100.0", "0.001", "-7.10",
+];
 const ARRAYS: [&str; 5] = ["{}", "{1}", "{2,1,2}", "{NULL,3}", "{10,-1}"];
 const DOCUMENTS: [&str; 6] = [
     r#"{"a": 1, "bb": {"a": [1, "x", null]}}"#,
@@ -73,7 +77,7 @@ impl Generator {
                 statements.push(format!("INSERT INTO {table} VALUES {}", rows.join(", ")));
             }
         }
-        statements.push("CREATE TABLE w (id int PRIMARY KEY, n bigint DEFAULT 5, m numeric(9,2) CHECK (m < 1e5), t varchar(20) UNIQUE, c char(4))".into());
+        statements.push("CREATE TABLE w (id int PRIMARY KEY, n bigint DEFAULT 5, m numeric(9,2) CHECK (m < 1e5), t varchar(20) UNIQUE, c char(4), u numeric DEFAULT 1.10)".into());
         statements
     }
 
@@ -99,6 +103,7 @@ impl Generator {
             self.rng.random_bool(0.5).to_string(),
             format!("'{}'", self.pick(&ARRAYS)),
             format!("'{}'", self.pick(&DOCUMENTS)),
+            self.pick(&NUMERICS).to_owned(),
         ];
         let values = values.map(|value| {
             if self.rng.random_bool(0.15) {
