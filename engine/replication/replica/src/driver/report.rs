@@ -341,7 +341,7 @@ impl<S: StateMachine> Driver<S> {
         self.next_waiting_warning = Some(now.saturating_add(WAITING_WARN_INTERVAL));
         if self.is_outside() {
             tracing::warn!(
-                "this node was removed from the cluster and can be shut down permanently"
+                "this node was removed from the cluster and can be shut down permanently, unless an alarm says that it still holds writes"
             );
             return;
         }
