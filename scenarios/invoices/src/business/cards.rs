@@ -1,6 +1,9 @@
 //! Card payments at Stripe, whose events arrive late, repeatedly and in any order.
 
-use crate::{model::text, outside::provider::Objects};
+use crate::{
+    model::text,
+    outside::{lists::Lists, provider::Objects},
+};
 use holdfast_sim::draw::Draws;
 use serde_json::{Value, json};
 
@@ -53,8 +56,11 @@ pub struct Payment {
     /// Its events, oldest first.
     events: Vec<Value>,
     objects: Objects,
-    /// The number of its balance transactions.
-    transactions: u32,
+    /// Its balance transactions, as Stripe lists them.
+    transactions: Vec<Value>,
+    /// The time from which its events follow each other by a second.
+    time: u64,
+    is_listed: bool,
 }
 
 impl Payment {
@@ -96,9 +102,14 @@ impl Payment {
         if kind != "payment_intent.succeeded" {
             object["payment_intent"] = json!(self.id());
         }
-        let created = self.events.len() + 1;
-        self.events
-            .push(json!({"type": kind, "created": created, "data": {"object": object}}));
+        let id = format!("evt_{}_{}", self.invoice, self.events.len());
+        let event =
+            json!({"id": id, "type": kind, "created": self.now(), "data": {"object": object}});
+        self.events.push(event);
+    }
+
+    fn now(&self) -> u64 {
+        self.time + self.events.len() as u64 + 1
     }
 
     /// Adds the versions of an object to the API. Returns the reference to it that events have.
@@ -114,19 +125,24 @@ impl Payment {
         reference
     }
 
-    fn publish_transaction(&mut self, cents: i64, fee: i64) -> Value {
-        let transaction = self.transaction(cents, fee);
+    fn publish_transaction(&mut self, kind: &str, cents: i64, fee: i64) -> Value {
+        let transaction = self.transaction(kind, cents, fee);
         self.publish("balance_transactions", vec![transaction])
     }
 
-    fn transaction(&mut self, cents: i64, fee: i64) -> Value {
-        self.transactions += 1;
-        let id = format!("txn_{}_{}", self.invoice, self.transactions);
-        if self.is_converted {
-            json!({"id": id, "amount": EXCHANGE_RATE * cents, "fee": fee, "currency": "usd"})
+    fn transaction(&mut self, kind: &str, cents: i64, fee: i64) -> Value {
+        let id = format!("txn_{}_{}", self.invoice, self.transactions.len() + 1);
+        let (amount, currency) = if self.is_converted {
+            (EXCHANGE_RATE * cents, "usd")
         } else {
-            json!({"id": id, "amount": cents, "fee": fee, "currency": "eur"})
-        }
+            (cents, "eur")
+        };
+        let transaction = json!({
+            "id": id, "type": kind, "amount": amount, "fee": fee, "net": amount - fee, "currency": currency,
+            "created": self.now(),
+        });
+        self.transactions.push(transaction.clone());
+        transaction
     }
 
     /// Reports the payment, and attempts that have moved no money. Returns the charge.
@@ -154,7 +170,12 @@ impl Payment {
         // The balance transaction may be created some time after the charge.
         let pending = json!({"id": id, "amount": TOTAL, "balance_transaction": null});
         let mut settled = pending.clone();
-        settled["balance_transaction"] = self.publish_transaction(TOTAL, FEE);
+        let fee = if self.source == Source::Nowhere {
+            0
+        } else {
+            FEE
+        };
+        settled["balance_transaction"] = self.publish_transaction("charge", TOTAL, fee);
         let mut versions = vec![pending.clone(); draws.range(0, 3) as usize];
         versions.push(settled.clone());
         self.publish("charges", versions);
@@ -170,7 +191,7 @@ impl Payment {
     /// Refunds a part. Depending on the `style` of the webhook, Stripe reports the refund itself, the charge's total, or both.
     fn refund(&mut self, mut charge: Value, style: u64, may_fail: bool, draws: &mut Draws) {
         let id = format!("re_{}_{}", self.invoice, self.events.len());
-        let transaction = self.publish_transaction(-PART, 0);
+        let transaction = self.publish_transaction("refund", -PART, 0);
         let mut refund = json!({"id": id, "amount": PART, "status": "pending", "balance_transaction": transaction});
         self.refunded += PART;
         charge["amount_refunded"] = json!(self.refunded);
@@ -188,7 +209,8 @@ impl Payment {
         }
 
         if may_fail && draws.chance(0.35) {
-            refund["failure_balance_transaction"] = self.publish_transaction(PART, 0);
+            refund["failure_balance_transaction"] =
+                self.publish_transaction("refund_failure", PART, 0);
             self.refunded -= PART;
             let endings = [
                 ("refund.failed", "pending"),
@@ -220,10 +242,10 @@ impl Payment {
             // The balance transactions show what has moved.
             0 | 1 => {
                 self.dispute_fee = Some(DISPUTE_FEE);
-                let mut transactions = vec![self.transaction(-PART, DISPUTE_FEE)];
+                let mut transactions = vec![self.transaction("adjustment", -PART, DISPUTE_FEE)];
                 report(self, "created", "needs_response", json!(transactions));
                 if result == Some("won") {
-                    transactions.push(self.transaction(PART, 0));
+                    transactions.push(self.transaction("adjustment", PART, 0));
                 }
                 if let Some(status) = result {
                     report(self, "closed", status, json!(transactions));
@@ -251,6 +273,12 @@ impl Payment {
                 return report(self, "updated", "under_review", json!([]));
             }
         }
+        if self.dispute_fee.is_none() {
+            self.transaction("adjustment", -PART, 0);
+            if result == Some("won") {
+                self.transaction("adjustment", PART, 0);
+            }
+        }
         if result != Some("won") {
             self.disputed += PART;
         }
@@ -261,6 +289,8 @@ impl Payment {
 #[derive(Default)]
 pub struct Stripe {
     pub payments: Vec<Payment>,
+    /// The Unix time of the next payment. Its refunds and disputes follow within a minute.
+    pub now: u64,
     /// The events that have not been acknowledged for the last time.
     undelivered: Vec<Value>,
 }
@@ -276,6 +306,7 @@ impl Stripe {
             link: *draws.pick(&[Link::Linked, Link::Linked, Link::Missing]),
             is_converted: source != Source::Nowhere && draws.chance(0.3),
             source,
+            time: self.now,
             ..Payment::default()
         };
         let charge = payment.collect(draws);
@@ -290,10 +321,24 @@ impl Stripe {
         }
 
         let paid = is_recorded.then(|| payment.events[0].clone());
-        self.undelivered.append(&mut payment.events);
+        self.undelivered.extend(payment.events.iter().cloned());
         api.append(&mut payment.objects);
         self.payments.push(payment);
         paid
+    }
+
+    /// Adds the events and balance transactions of the linked payments to Stripe's lists, unless they are there. The
+    /// other payments are those of another account, which shares the webhook endpoint.
+    pub fn list_payments(&mut self, lists: &mut Lists) {
+        for payment in &mut self.payments {
+            if payment.link == Link::Linked && !payment.is_listed {
+                payment.is_listed = true;
+                lists.events.extend(payment.events.iter().cloned());
+                lists
+                    .transactions
+                    .extend(payment.transactions.iter().cloned());
+            }
+        }
     }
 
     /// Returns the payments that the books must show.

@@ -1,6 +1,7 @@
 //! The external services: a payment provider, a mail server and webhook receivers. They reject whatever their
 //! specifications forbid, and fail both before and after processing a request.
 
+pub mod lists;
 mod mail;
 pub mod provider;
 pub mod signatures;

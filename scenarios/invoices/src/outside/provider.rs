@@ -1,6 +1,11 @@
-//! A payment provider with Stripe's payment intents. It may forget an idempotency key at any time.
+//! A payment provider with Stripe's payment intents. It may forget an idempotency key at any time, except one whose
+//! response was an internal error.
 
-use super::{Outside, Reply, header, signatures::stripe_header};
+use super::{
+    Outside, Reply, header,
+    lists::{self, Lists},
+    signatures::stripe_header,
+};
 use crate::{
     api::node_seconds,
     check::{Check, Violation, ensure},
@@ -34,7 +39,7 @@ pub fn default_method(customer: &str) -> String {
 
 /// Builds the event for a payment intent.
 pub fn event(kind: &str, intent: &Value) -> Value {
-    json!({"id": format!("evt_{}", text(&intent["id"])), "type": kind, "data": {"object": intent}})
+    json!({"id": format!("evt_{}_{kind}", text(&intent["id"])), "type": kind, "data": {"object": intent}})
 }
 
 /// The requests that the provider delays.
@@ -58,6 +63,7 @@ pub struct State {
     pub intents: Vec<Value>,
     /// Read-only objects by `collection/id`. Each read returns the next version, up to the last. Null means not found.
     pub objects: Objects,
+    pub lists: Lists,
     /// The request and the response for each idempotency key.
     keys: BTreeMap<String, (String, Reply)>,
     /// The number of reads of each path since the last fault.
@@ -91,6 +97,9 @@ impl Outside {
             host.sleep(Duration::from_millis(50)).await;
         }
 
+        if let (&Method::GET, ["v1", collection]) = (&head.method, path) {
+            return self.list(collection, head.uri.query().unwrap_or_default());
+        }
         if head.method == Method::GET && !path.contains(&"customers") {
             self.count_read(head.uri.path())?;
         }
@@ -110,6 +119,21 @@ impl Outside {
             }
             _ => self.post(host, head, path, body),
         }
+    }
+
+    fn list(&self, collection: &str, query: &str) -> Check<Reply> {
+        let state = &self.state().provider;
+        let objects = match collection {
+            "events" => &state.lists.events,
+            "balance_transactions" => &state.lists.transactions,
+            "payouts" => &state.lists.payouts,
+            "payment_intents" => &state.intents,
+            _ => {
+                let message = format!("expected a list of Stripe's API, got {collection}");
+                return Err(Violation("charges", message));
+            }
+        };
+        Ok(lists::page(objects, query))
     }
 
     /// Checks that a lookup ends once it has an answer, also if that is "not found".
@@ -167,7 +191,7 @@ impl Outside {
             ensure(first == request, "charges", || {
                 format!("idempotency key {key}: expected {first}, got {request}")
             })?;
-            if self.draws().chance(0.4) {
+            if reply.0.is_server_error() || self.draws().chance(0.4) {
                 return Ok(reply);
             }
         }
@@ -177,8 +201,12 @@ impl Outside {
             form.map(|(name, value)| (name.into_owned(), json!(value)))
                 .collect(),
         );
-        let reply = match path {
-            ["v1", "payment_intents"] => self.create_intent(&form),
+        // An internal error occurs before or after the request has had its effect.
+        let is_failing = self.fails();
+        let has_effect = !is_failing || self.draws().chance(0.5);
+        let mut reply = match path {
+            _ if !has_effect => Reply::default(),
+            ["v1", "payment_intents"] => self.create_intent(host, &form),
             ["v1", "payment_intents", id, "cancel"] => self.cancel(self.intent_index(id)?),
             ["v1", "payment_intents", id, "confirm"] if form["off_session"] == "true" => {
                 self.confirm(host, self.intent_index(id)?)
@@ -190,6 +218,11 @@ impl Outside {
                 ));
             }
         };
+        if is_failing {
+            self.world.mark("provider-error-stored");
+            let error = json!({"error": {"type": "api_error", "message": "internal error"}});
+            reply = (StatusCode::INTERNAL_SERVER_ERROR, error);
+        }
         self.state()
             .provider
             .keys
@@ -212,7 +245,7 @@ impl Outside {
         })
     }
 
-    fn create_intent(&self, form: &Value) -> Reply {
+    fn create_intent(&self, host: &Host, form: &Value) -> Reply {
         let amount = text(&form["amount"]).parse::<i64>().unwrap_or(0);
         if amount <= 0 {
             return error(StatusCode::BAD_REQUEST, "the amount must be positive");
@@ -221,6 +254,7 @@ impl Outside {
         let intent = json!({
             "id": format!("pi_{}", intents.len()),
             "status": "requires_confirmation",
+            "created": seconds(host),
             "amount": amount,
             "amount_received": 0,
             "currency": form["currency"],
@@ -233,7 +267,8 @@ impl Outside {
     }
 
     fn read_intent(self: &Arc<Self>, host: &Host, index: usize) -> Reply {
-        let intent = &mut self.state().provider.intents[index];
+        let state = &mut self.state().provider;
+        let intent = &mut state.intents[index];
         if intent["status"] == "processing" {
             let status = *self.draws().pick(&[
                 "processing",
@@ -241,7 +276,7 @@ impl Outside {
                 "succeeded",
                 "requires_payment_method",
             ]);
-            self.set_status(host, intent, status);
+            self.set_status(host, intent, status, &mut state.lists);
         }
         (StatusCode::OK, intent.clone())
     }
@@ -276,18 +311,27 @@ impl Outside {
             3..6 => "processing",
             _ => "succeeded",
         };
-        self.set_status(host, intent, status);
+        self.set_status(host, intent, status, &mut state.lists);
         if status == "requires_payment_method" {
             return error(StatusCode::PAYMENT_REQUIRED, "the card was declined");
         }
         (StatusCode::OK, intent.clone())
     }
 
-    fn set_status(self: &Arc<Self>, host: &Host, intent: &mut Value, status: &str) {
+    fn set_status(
+        self: &Arc<Self>,
+        host: &Host,
+        intent: &mut Value,
+        status: &str,
+        lists: &mut Lists,
+    ) {
         intent["status"] = json!(status);
         let kind = match status {
             "succeeded" => {
                 intent["amount_received"] = intent["amount"].clone();
+                let amount = intent["amount"].as_i64().unwrap_or_default();
+                let money = (amount, text(&intent["currency"]));
+                lists.add_transaction("charge", None, money, seconds(host));
                 "payment_intent.succeeded"
             }
             "processing" => "payment_intent.processing",
@@ -296,11 +340,13 @@ impl Outside {
                 "payment_intent.payment_failed"
             }
         };
+        let mut event = event(kind, intent);
+        event["created"] = json!(seconds(host));
+        if !lists.events.iter().any(|known| known["id"] == event["id"]) {
+            lists.add_event(event.clone());
+        }
         if self.draws().chance(0.5) {
-            host.spawn(
-                "provider-event",
-                self.clone().report(host.clone(), event(kind, intent)),
-            );
+            host.spawn("provider-event", self.clone().report(host.clone(), event));
         }
     }
 
@@ -329,6 +375,10 @@ impl Outside {
             self.world.mark("provider-event-repeated");
         }
     }
+}
+
+fn seconds(host: &Host) -> u64 {
+    host.unix_time().as_nanos() / crate::SECOND
 }
 
 fn customer(id: &str) -> Value {

@@ -388,6 +388,8 @@ impl Bookkeeper {
         self.deliver_events(u64::MAX).await?;
         self.api.drain().await?;
         self.resolve_payments().await?;
+        self.stripe
+            .list_payments(&mut self.outside.state().provider.lists);
         self.review().await?;
 
         let mut backoff = Backoff::default();
