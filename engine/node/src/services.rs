@@ -76,6 +76,7 @@ fn in_tables(planted: &Planted) -> Services {
             OUTBOX,
             "links",
             "invoices",
+            "invoices-stripe",
             "invoices-upgrade",
             "bank",
             "payouts",

@@ -4,8 +4,9 @@ use crate::{
     Mutant,
     course::Bearing,
     store::{self, Placed, TaskRow, word},
-    stripe,
+    stripe::{self, account::Progress},
     types::{Status, Summary, TaskState},
+    worker::PROCESSING,
 };
 use holdfast_host::{BoxFuture, Host};
 use holdfast_invoice::Date;
@@ -17,6 +18,9 @@ const SEARCHED: i64 = 40_000;
 const DECODED: usize = 1_500;
 /// A task that runs for this long raises an alarm.
 const SLOW_SECONDS: u64 = 45;
+/// The number of half-hourly attempts after which a payment in progress raises an alarm. A SEPA direct debit can take 14
+/// business days.
+const MAX_PROCESSING_DELAYS: u32 = 21 * 48;
 
 /// The filter for an invoice listing. All conditions must hold.
 #[derive(Clone, Debug, Default)]
@@ -186,10 +190,11 @@ fn most_urgent_warning(tables: Reader<'_>, now: u64) -> Result<Option<String>, S
         )));
     }
     for state in [TaskState::Waiting, TaskState::Running, TaskState::Failed] {
-        let sql = "SELECT id, place, lane, body FROM invoices_tasks WHERE state <> 'done' AND state = ?1 ORDER BY id LIMIT 1";
-        let Some(TaskRow { place, task, .. }) =
-            tables.first(sql, [word(&state)], store::task_row)?
-        else {
+        let sql = "SELECT id, place, lane, body FROM invoices_tasks WHERE state <> 'done' AND state = ?1
+                   AND NOT (state = 'waiting' AND instr(ifnull(body ->> 'reason', ''), ?2) = 1 AND body ->> 'delays' < ?3)
+                   ORDER BY id LIMIT 1";
+        let values = params![word(&state), PROCESSING, MAX_PROCESSING_DELAYS];
+        let Some(TaskRow { place, task, .. }) = tables.first(sql, values, store::task_row)? else {
             continue;
         };
         let (seconds, why) = (
@@ -205,13 +210,12 @@ fn most_urgent_warning(tables: Reader<'_>, now: u64) -> Result<Option<String>, S
             TaskState::Waiting => format!("waits: {why}."),
             _ => format!("has failed: {why}. Run `retry` or `drop-tasks` for the invoice."),
         };
-        let invoice = store::at(tables, place)?
-            .map(|found| found.summary.name().to_owned())
-            .unwrap_or_default();
+        let subject = store::at(tables, place)?
+            .map_or(task.id, |found| format!("invoice {}", found.summary.name()));
         return Ok(Some(format!(
-            "the {} for invoice {invoice} {how} `engine invoices tasks` lists all tasks",
+            "the {} for {subject} {how} `engine invoices tasks` lists all tasks",
             task.work.name()
         )));
     }
-    stripe::warning(tables, now)
+    Ok(stripe::warning(tables, now)?.or(Progress::read(tables)?.warning()))
 }

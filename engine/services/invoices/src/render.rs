@@ -3,6 +3,7 @@
 use crate::{
     apply::{missing_field, tax_error},
     store::{self, FullDocument},
+    stripe::account::collection,
     types::{Customer, CustomerOptions, Record, SELLER, Seller, SellerOptions, Status},
 };
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
@@ -143,6 +144,7 @@ impl Printer {
             .buyer_peppol_id
             .take()
             .or_else(|| customer?.peppol_id);
+        supplement.collection = collection(tables, invoice)?;
         Ok(Printable {
             document,
             fonts: self.fonts.clone(),

@@ -25,7 +25,11 @@ class Handler(http.server.BaseHTTPRequestHandler):
         pass
 
     def do_GET(self) -> None:
-        self.respond(200, self.server.intents[int(self.path.split("/")[3])])
+        match self.path.split("/")[3:]:
+            case []:
+                self.respond(200, {"data": []})
+            case [number]:
+                self.respond(200, self.server.intents[int(number)])
 
     def do_POST(self) -> None:
         form = dict(urllib.parse.parse_qsl(self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()))

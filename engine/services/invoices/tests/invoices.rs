@@ -78,6 +78,16 @@ fn refunds_disputes_and_fees_at_stripe_are_booked() {
 }
 
 #[test]
+fn the_stripe_account_is_read_back() {
+    SCRIPTS.run("stripe_books.ReadBack", &[], &[], None);
+}
+
+#[test]
+fn no_customer_pays_twice() {
+    SCRIPTS.run("stripe_books.Charges", &[], &[], None);
+}
+
+#[test]
 fn the_month_end_adds_up() {
     SCRIPTS.run("month_end.MonthEnd", &[], &[], None);
 }

@@ -29,7 +29,7 @@ pub use document::{
     Party, Payment, Preceding, Tax, TaxTotal, Totals,
 };
 pub use holdfast_money::{Currency, Date, Interval, MAX_AMOUNT, Number, Period, allocate, iban};
-pub use supplement::{NamedRate, Paper, Profile, Supplement, sales_tax_name};
+pub use supplement::{Collection, NamedRate, Paper, Profile, Supplement, sales_tax_name};
 pub use syntax::read;
 pub use unit::unit_code;
 pub use xml::ReadError;

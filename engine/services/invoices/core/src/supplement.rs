@@ -43,6 +43,9 @@ pub struct Supplement {
     /// The buyer's Peppol participant id, as `scheme:id` (BT-49).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub buyer_peppol_id: Option<String>,
+    /// The collection method (BT-81). It can change after the invoice is issued, so it is not stored with the document.
+    #[serde(skip)]
+    pub collection: Collection,
 }
 
 impl Supplement {
@@ -63,6 +66,19 @@ impl Supplement {
         let amount = currency.round(Number(tax.0.checked_mul(rate.0)?))?;
         Some((currency, amount))
     }
+}
+
+/// The way in which an invoice is paid.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[schemars(rename = "InvoiceCollection")]
+#[non_exhaustive]
+pub enum Collection {
+    /// The buyer transfers the amount to the seller's account.
+    #[default]
+    Transfer,
+    /// The seller charges the buyer's card or bank account through a payment provider.
+    Automatic,
 }
 
 /// A paper size.

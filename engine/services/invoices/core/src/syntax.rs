@@ -1,13 +1,16 @@
 //! Logic shared by the UBL and CII readers and writers.
 
 use crate::{
-    Adjustment, Category, Currency, Date, DirectDebit, Document, Foreign, Kind, Language, Line,
-    Number, Party, Period, Profile, ReadError, Supplement, Tax, cii, ubl,
+    Adjustment, Category, Collection, Currency, Date, DirectDebit, Document, Foreign, Kind,
+    Language, Line, Number, Party, Period, Profile, ReadError, Supplement, Tax, cii, ubl,
     xml::{self, Element},
 };
 
 /// The UNTDID 4461 code for an unspecified payment means.
 pub(crate) const ANY_MEANS: &str = "1";
+/// The UNTDID 4461 code for an online payment service. Those for cards and direct debits need the card's number or the
+/// mandate, which only the provider has.
+const ONLINE_SERVICE: &str = "68";
 /// The placeholder number for a document that has none.
 const DRAFT: &str = "DRAFT";
 /// The default unit code, meaning "one".
@@ -135,10 +138,18 @@ impl<'a> Output<'a> {
         number.filter(|_| is_needed)
     }
 
-    /// Returns the UNTDID 4461 code for a transfer to the document's account. The profiles need a code even without one.
+    /// Returns whether the buyer is charged, and must not be given an account to pay into.
+    pub fn is_charged(self) -> bool {
+        self.supplement.collection == Collection::Automatic
+    }
+
+    /// Returns the UNTDID 4461 code for a charge, or for a transfer to the document's account. The profiles need a code even
+    /// without an account.
     pub fn payment_means(self, document: &Document) -> Option<&'static str> {
         let has_iban = document.payment.iban.is_some();
-        if has_iban && document.currency == Currency::EUR {
+        if self.is_charged() {
+            Some(ONLINE_SERVICE)
+        } else if has_iban && document.currency == Currency::EUR {
             Some("58")
         } else if has_iban || self.local_account(document).is_some() {
             Some("30")

@@ -106,6 +106,7 @@ fn announcement(document: &Document, author: &Author<'_>, open: i64) -> Vec<Stri
     let amount = format.amount(open);
     let request = match document.due_date.map(|date| format.date(date)) {
         _ if open <= 0 => words.nothing_to_pay.to_owned(),
+        _ if author.is_charged() => words.charge_summary.to_owned(),
         Some(date) => fill(words.please_pay_by, &[("amount", &amount), ("date", &date)]),
         None => fill(words.please_pay, &[("amount", &amount)]),
     };
@@ -134,6 +135,10 @@ fn reminder(document: &Document, author: &Author<'_>, level: u32, open: i64) -> 
     )];
     let due = document.due_date.map(|date| author.format.date(date));
     sentences.extend(due.map(|date| fill(words.due_on, &[("date", &date)])));
-    sentences.extend([request, words.if_paid].map(str::to_owned));
+    if author.is_charged() {
+        sentences.push(words.charge_summary.to_owned());
+    } else {
+        sentences.extend([request, words.if_paid].map(str::to_owned));
+    }
     sentences
 }

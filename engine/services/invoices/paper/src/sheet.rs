@@ -6,8 +6,8 @@ use crate::{
     wrap::{hard_lines, one_line},
 };
 use holdfast_invoice::{
-    Address, Adjustment, Category, Date, Document, Foreign, Kind, Language, Line, Supplement, Tax,
-    TaxTotal, sales_tax_name,
+    Address, Adjustment, Category, Collection, Date, Document, Foreign, Kind, Language, Line,
+    Supplement, Tax, TaxTotal, sales_tax_name,
 };
 
 /// Countries whose addresses have the postcode after the city and the region.
@@ -308,6 +308,10 @@ impl<'a> Author<'a> {
         self.document.foreign.as_ref()
     }
 
+    pub fn is_charged(&self) -> bool {
+        self.supplement.collection == Collection::Automatic
+    }
+
     fn is_direct_debit(&self) -> bool {
         self.foreign().is_some_and(|it| it.direct_debit.is_some())
     }
@@ -344,6 +348,9 @@ impl<'a> Author<'a> {
         }
         if !self.asks_for_payment() {
             return None;
+        }
+        if self.is_charged() {
+            return Some(self.words.charge_summary.to_owned());
         }
         let amount = self.format.amount(self.document.totals.payable);
         if self.is_direct_debit() {
@@ -551,7 +558,8 @@ impl<'a> Author<'a> {
 
     fn account(&self) -> Vec<Fact> {
         let (document, payment) = (self.document, &self.document.payment);
-        let asks_for_transfer = self.asks_for_payment() && !self.is_direct_debit();
+        let asks_for_transfer =
+            self.asks_for_payment() && !self.is_direct_debit() && !self.is_charged();
         let local = self.supplement;
         if !asks_for_transfer || payment.iban.is_none() && local.account_number.is_none() {
             return Vec::new();

@@ -12,6 +12,7 @@ mod receivables;
 mod report;
 mod show;
 mod stripe;
+mod stripe_account;
 mod stripe_payments;
 mod subscriptions;
 mod taxes;
@@ -40,6 +41,10 @@ pub use invoices::{
 pub use lists::{Events, List, ListInvoices, OpenTask, Tasks, TasksRequest};
 pub use proof::{Proof, Prove, ProvenEntry};
 pub use receivables::{AgedAmounts, Receivables, ReceivablesReport, ReceivablesRequest, positions};
+pub use stripe_account::{
+    CollectionMethod, GetCollection, ReadStripe, SetCollection, StripeReadRequest, StripeStatus,
+    StripeTransaction, StripeTransactions, StripeTransactionsRequest,
+};
 pub use stripe_payments::{
     AssignStripePayment, DismissStripePayments, StripeAssignRequest, StripeDismissRequest,
     StripeDismissal, StripePayment, StripePayments, StripePaymentsRequest,
@@ -50,6 +55,7 @@ pub use taxes::{TaxAccount, TaxReport, TaxRow, Taxes, TaxesRequest};
 use crate::{
     Invoices, Outside,
     command::{Applied, Command, Order, Outcome, separated},
+    stripe::account::StripeAccount,
     upgrade::Upgrade,
 };
 use holdfast_api::{
@@ -72,6 +78,9 @@ const DEFINITION: Service = Service {
     paths: &joined::<{ TYPED.len() + files::PATHS.len() }>(TYPED, files::PATHS),
     foreign: stripe::STRIPE,
     tables: Some(|services, planted| {
+        let services = services.with(StripeAccount {
+            mutant: planted.get(),
+        });
         services.with(Upgrade).with(Invoices {
             mutant: planted.get(),
         })
@@ -89,6 +98,7 @@ const TYPED: &[Path] = typed_paths!("invoices":
     Pay;
     Refund;
     Collect;
+    GetCollection, SetCollection;
     Credit;
     Void;
     WriteOff;
@@ -105,6 +115,8 @@ const TYPED: &[Path] = typed_paths!("invoices":
     StripePayments;
     AssignStripePayment;
     DismissStripePayments;
+    ReadStripe;
+    StripeTransactions;
     Events;
     Tasks;
     GetSellerRecord, SetSellerRecord;

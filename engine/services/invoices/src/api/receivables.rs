@@ -296,7 +296,7 @@ fn show_report(report: &ReceivablesReport) -> String {
     )
 }
 
-/// Returns the receivables that the invoices imply, for the bank book's reconciliation.
+/// Returns the receivables that the invoices imply and the balances at Stripe, for the bank book's reconciliation.
 ///
 /// # Errors
 /// The tables cannot be read.
@@ -319,9 +319,15 @@ pub async fn positions(backend: &Backend) -> Result<Vec<Position>, Problem> {
         });
         position.amount = position.amount.saturating_add(open);
     };
+    // Reading the Stripe account may pay invoices, so it comes first.
+    let stripe = super::stripe_account::Balances::read(backend).await?;
     wait_until_booked(backend).await?;
     scan(backend, Consistency::Stale, Source::Invoices, read, visit).await?;
-    Ok(positions.into_values().collect())
+    let at_stripe = stripe.map(|stripe| stripe.positions(positions.values().map(|it| it.currency)));
+    Ok(positions
+        .into_values()
+        .chain(at_stripe.unwrap_or_default())
+        .collect())
 }
 
 /// Waits until the ledger has all entries. A timeout is not an error: the balances then differ.

@@ -1,13 +1,19 @@
 //! Receives Stripe's webhook events.
 
-use super::{OF_CHANGES, command, outcome, outside};
-use crate::{Invoices, command::Order, stripe::events, upgrade, upgrader, worker::check_signature};
+use super::{OF_CHANGES, command, outcome, outside, stripe_account};
+use crate::{
+    Invoices,
+    command::Order,
+    stripe::{account::StripeAccount, events},
+    upgrade, upgrader,
+    worker::check_signature,
+};
 use holdfast_api::{
     Backend, Consistency, Problem, ProblemKind as P, ReplyBody,
     call::json_reply,
     table::{Access, BodyLimit, Call, Content, Effect, Head, Operation, Path, Reply, RequestBody},
 };
-use holdfast_tables::Caller;
+use holdfast_tables::{CallError, Caller, Service};
 use http::{Method, Response};
 use serde_json::{Value, json};
 use std::sync::atomic::Ordering;
@@ -85,19 +91,46 @@ async fn stripe_event(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem
 
 /// Applies an authenticated event. Stripe repeats it after an error.
 async fn apply_event(backend: &Backend, operation: &str, event: &Value) -> Result<(), Problem> {
-    let notice = events::notice(event)
-        .map_err(|field| Problem::bad_request(format!("event rejected: {field}")))?;
-    let Some(notice) = notice else {
+    let actions = events::actions(event).map_err(rejected)?;
+    if actions.is_empty() {
+        return Ok(());
+    }
+    match backend.tables.require(StripeAccount::SINCE).await {
+        Ok(()) => {}
+        Err(CallError::NotUpgraded) => return apply_undated(backend, operation, event).await,
+        Err(error) => return Err(backend.not_carried_out(error)),
+    }
+
+    // A payment that its invoice has rejected is recorded too, so that it raises the alarm.
+    let mut result = Ok(());
+    for action in actions {
+        let command = stripe_account::command(backend, action);
+        let carried = backend.propose_to::<StripeAccount>(caller(operation), &command);
+        result = result.and(carried.await?.outcome.map(drop));
+    }
+    Ok(result?)
+}
+
+fn rejected(field: events::InvalidField) -> Problem {
+    Problem::bad_request(format!("event rejected: {field}"))
+}
+
+fn caller(operation: &str) -> Caller {
+    Caller {
+        actor: "stripe".to_owned(),
+        operation: operation.to_owned(),
+        idempotency: None,
+    }
+}
+
+/// Applies an event with the commands that members before data version 30 have.
+async fn apply_undated(backend: &Backend, operation: &str, event: &Value) -> Result<(), Problem> {
+    let Some(notice) = events::notice(event).map_err(rejected)? else {
         return Ok(());
     };
     let propose = |order| async move {
-        let caller = Caller {
-            actor: "stripe".to_owned(),
-            operation: operation.to_owned(),
-            idempotency: None,
-        };
         backend
-            .propose_to::<Invoices>(caller, &command(backend, order))
+            .propose_to::<Invoices>(caller(operation), &command(backend, order))
             .await
     };
 
@@ -115,7 +148,6 @@ async fn apply_event(backend: &Backend, operation: &str, event: &Value) -> Resul
         }
     }
 
-    // A payment that its invoice has rejected is recorded too, so that it raises the alarm.
     upgrader::require(backend).await?;
     outcome(propose(Order::StripeEvent(notice)).await?)?;
     paid

@@ -4,12 +4,14 @@ mod booking;
 mod fees;
 mod mime;
 mod provider;
+mod read_back;
 mod review;
 mod scheduler;
 mod smtp;
 mod stripe;
 mod webhook;
 
+pub(crate) use provider::PROCESSING;
 pub(crate) use stripe::check_signature;
 pub use stripe::signature as stripe_signature;
 
@@ -154,7 +156,7 @@ impl Worker {
             batcher,
             lanes: LaneLimits::default(),
             mailer: smtp::Mailer::new(host, &outside.section, &outside.roots)?,
-            provider: stripe::Stripe::new(client(Addresses::Any)?, &outside.section)
+            provider: stripe::Stripe::new(host, client(Addresses::Any)?, &outside.section)
                 .map(|stripe| Box::new(stripe) as _),
             webhooks: client(outside.addresses)?,
             printer: outside.printer.clone(),
@@ -167,8 +169,10 @@ impl Worker {
             crate::upgrader::spawn(host, &tables),
         ];
         tasks.extend(batcher_task);
-        let stripe = stripe::Stripe::new(client(Addresses::Any)?, &outside.section);
-        tasks.extend(stripe.map(|stripe| fees::spawn(host, &tables, stripe)));
+        for spawn in [fees::spawn, read_back::spawn] {
+            let stripe = stripe::Stripe::new(host, client(Addresses::Any)?, &outside.section);
+            tasks.extend(stripe.map(|stripe| spawn(host, &tables, stripe)));
+        }
         // The ledger review after each leader change would repair nearly every entry that this planted bug loses.
         let has_review = !planted!(outside.mutant, SilenceIsBooked);
         if let Some(books) = outside.books.clone().filter(|_| has_review) {
@@ -289,6 +293,7 @@ impl WorkerContext {
             },
         };
         if let Report::Later(why) | Report::Failed(why) = &report
+            && !why.starts_with(PROCESSING)
             && (effect.attempts as usize >= QUICK_RETRIES.len()
                 || matches!(report, Report::Failed(_)))
         {

@@ -4,18 +4,23 @@
 //! therefore leaves an unused charge at worst, and repeating the second step refers to the same charge. Nothing depends
 //! on how long a provider retains idempotency keys.
 
-use super::WorkerContext;
+use super::{WorkerContext, read_back::propose};
 use crate::{
     CheckMutant, Mutant,
     command::Report,
     course::Bearing,
     store,
+    stripe::account::{self, Action, Claim, Progress},
     types::{Charge, Customer, Summary},
 };
 use holdfast_host::BoxFuture;
+use holdfast_invoice::Currency;
 use holdfast_planted::planted;
 use holdfast_replica::Consistency;
-use holdfast_tables::{Reader, SqlError};
+use holdfast_tables::{CallError, Reader, SqlError};
+
+/// The start of the reason of a charge that waits for a payment in progress. That raises no alarm.
+pub(crate) const PROCESSING: &str = "Stripe is processing the payment";
 
 /// The reason a step did not succeed.
 pub(super) enum Setback {
@@ -37,6 +42,14 @@ pub(super) enum Intent {
     Superseded,
 }
 
+/// The money that a payment intent has collected.
+pub(super) struct Receipt {
+    pub amount: i64,
+    pub currency: Currency,
+    /// The time at which the provider took it, in seconds.
+    pub time: Option<u64>,
+}
+
 /// A payment provider.
 pub(super) trait Provider: Send + Sync {
     /// Creates a charge without moving money, and returns its id. `key` is the same for every attempt.
@@ -54,6 +67,9 @@ pub(super) trait Provider: Send + Sync {
         charge: &'a Charge,
     ) -> BoxFuture<'a, Result<Intent, Setback>>;
 
+    /// Reads what any payment intent has collected. Fails with [`Setback::Unknown`] while it is in progress.
+    fn receipt<'a>(&'a self, intent: &'a str) -> BoxFuture<'a, Result<Option<Receipt>, Setback>>;
+
     /// Collects a prepared charge, unless it has already been collected.
     fn confirm<'a>(&'a self, intent: &'a str) -> BoxFuture<'a, Result<(), Setback>>;
 
@@ -63,7 +79,10 @@ pub(super) trait Provider: Send + Sync {
 
 /// The result of the check before a card is charged.
 enum Verdict {
-    Passed,
+    /// The card may be charged, unless one of these payment intents has paid the invoice or is paying it.
+    Passed(Vec<Claim>),
+    /// The provider's payments have not been read since a restore.
+    Held(String),
     /// Billing is paused, for this reason.
     Paused(String),
     /// The outstanding amount is less than the charge.
@@ -89,8 +108,12 @@ fn check(
         Verdict::NotOwed
     } else if !has_same_details {
         Verdict::DetailsChanged
+    } else if let Some(reason) = bearing.brake {
+        Verdict::Paused(reason)
+    } else if let Some(reason) = Progress::read(tables)?.hold() {
+        Verdict::Held(reason)
     } else {
-        bearing.brake.map_or(Verdict::Passed, Verdict::Paused)
+        Verdict::Passed(account::claims(tables, &invoice)?)
     })
 }
 
@@ -125,7 +148,14 @@ impl Charging<'_> {
         };
 
         match provider.state(&intent, self.charge).await? {
-            Intent::Succeeded => return Ok(Report::Charged(intent)),
+            Intent::Succeeded => {
+                // The result of a task is dated today, but the money may have moved days ago.
+                let receipt = provider.receipt(&intent).await?;
+                if let Some(receipt) = receipt.filter(|receipt| receipt.time.is_some()) {
+                    self.record(&intent, receipt).await?;
+                }
+                return Ok(Report::Charged(intent));
+            }
             Intent::Superseded => return prepare().await.map(Report::Prepared),
             // An earlier attempt may have cancelled the intent and lost its result.
             Intent::Cancelled if self.charge.amount > self.invoice.open => {
@@ -140,8 +170,19 @@ impl Charging<'_> {
             Intent::Unconfirmed => {}
         }
 
-        match self.check().await? {
-            Verdict::Passed => {
+        let mut verdict = self.check().await?;
+        if let Verdict::Passed(claims) = &verdict
+            && !claims.is_empty()
+        {
+            for claim in claims {
+                self.resolve(claim).await?;
+            }
+            verdict = self.check().await?;
+        }
+
+        match verdict {
+            Verdict::Held(reason) => Ok(Report::Later(reason)),
+            Verdict::Passed(_) => {
                 provider.confirm(&intent).await?;
                 Ok(Report::Charged(intent))
             }
@@ -163,11 +204,43 @@ impl Charging<'_> {
         }
     }
 
+    /// Pays the invoice with a payment intent. Returns whether the payment is recorded.
+    async fn record(&self, intent: &str, receipt: Receipt) -> Result<bool, Setback> {
+        let payment = Action::Payment {
+            invoice: format!("id:{}", self.invoice.id),
+            intent: intent.to_owned(),
+            amount: receipt.amount,
+            currency: receipt.currency,
+            time: receipt.time,
+        };
+        match propose(&self.context.host, &self.context.tables, payment).await {
+            Ok(rejection) => Ok(rejection.is_none()),
+            Err(CallError::NotUpgraded) => Ok(false),
+            Err(error) => Err(Setback::Unknown(error.to_string())),
+        }
+    }
+
+    /// Records the money of another payment intent that names the invoice, or fails if the charge must wait for it.
+    async fn resolve(&self, Claim { intent, invoice }: &Claim) -> Result<(), Setback> {
+        let Some(receipt) = self.provider.receipt(intent).await? else {
+            return Ok(());
+        };
+        // After a restore, a number may have been issued again to another customer.
+        let has_id = invoice.strip_prefix("id:").unwrap_or(invoice) == self.invoice.id;
+        if has_id && self.record(intent, receipt).await? {
+            return Ok(());
+        }
+        Err(Setback::Unknown(format!(
+            "Stripe payment {intent} names `{invoice}`, and may already have paid this invoice. Run `engine invoices \
+             stripe-assign {intent} --invoice INVOICE` or `stripe-dismiss --payment {intent}`, and then `retry`"
+        )))
+    }
+
     /// Runs the check on the latest state, so that it sees every payment that was acknowledged.
     async fn check(&self) -> Result<Verdict, Setback> {
         let context = self.context;
         if planted!(context.check_mutant, CheckMutant::Disabled) {
-            return Ok(Verdict::Passed);
+            return Ok(Verdict::Passed(Vec::new()));
         }
 
         let now = context.host.unix_time().as_nanos();

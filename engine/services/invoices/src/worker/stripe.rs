@@ -1,13 +1,16 @@
 //! The Stripe integration: charges as payment intents, and the signatures of webhook events.
 
-use super::provider::{Intent, Provider, Setback};
+use super::provider::{Intent, PROCESSING, Provider, Receipt, Setback};
 use crate::{
     InvoicesSection,
-    stripe::events::{INVOICE, to_stripe_units},
+    stripe::{
+        dates,
+        events::{self, INVOICE, to_stripe_units},
+    },
     types::{Charge, Summary},
 };
 use data_encoding::HEXLOWER;
-use holdfast_host::BoxFuture;
+use holdfast_host::{BoxFuture, Host};
 use holdfast_http::{BodyPolicy, Client, Request};
 use http::{Method, StatusCode};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -18,14 +21,15 @@ use url::{Url, form_urlencoded};
 
 /// The API version of all requests. Without it, Stripe would use the account's default, which can change.
 const API_VERSION: &str = "2024-12-18.acacia";
-/// The maximum size of a response, in bytes.
-const ANSWER_BYTES: u64 = 1 << 20;
+/// The maximum size of a response, in bytes. A page has up to 100 events, each with a whole object.
+const ANSWER_BYTES: u64 = 16 << 20;
 /// The maximum time between the signing of an event and its arrival, in seconds.
 const TOLERANCE: u64 = 300;
 const IN_A_PATH: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_');
 
 /// A Stripe API client.
 pub(super) struct Stripe {
+    host: Host,
     client: Client,
     url: String,
     authorization: String,
@@ -38,6 +42,10 @@ pub(super) enum ApiError {
     NotFound(String),
     /// The request may succeed later, or may have succeeded.
     Transient(String),
+    /// Like `Transient`, but Stripe repeats this response for the same idempotency key.
+    Internal(String),
+    /// The API key lacks a permission, which an operator can grant.
+    Forbidden(String),
 }
 
 impl ApiError {
@@ -55,8 +63,9 @@ impl ApiError {
                 ApiError::Transient("Stripe does not take invoices.stripe_key".to_owned())
             }
             StatusCode::FORBIDDEN => {
-                ApiError::Transient("invoices.stripe_key lacks a permission at Stripe".to_owned())
+                ApiError::Forbidden("invoices.stripe_key lacks a permission at Stripe".to_owned())
             }
+            _ if status.is_server_error() => ApiError::Internal(message),
             _ if is_transient => ApiError::Transient(message),
             StatusCode::NOT_FOUND => ApiError::NotFound(message),
             StatusCode::BAD_REQUEST | StatusCode::PAYMENT_REQUIRED => ApiError::Rejected(message),
@@ -69,7 +78,9 @@ impl fmt::Display for ApiError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (ApiError::Rejected(message)
         | ApiError::NotFound(message)
-        | ApiError::Transient(message)) = self;
+        | ApiError::Transient(message)
+        | ApiError::Internal(message)
+        | ApiError::Forbidden(message)) = self;
         f.write_str(message)
     }
 }
@@ -78,16 +89,19 @@ impl From<ApiError> for Setback {
     fn from(error: ApiError) -> Setback {
         match error {
             ApiError::Rejected(message) | ApiError::NotFound(message) => Setback::Declined(message),
-            ApiError::Transient(message) => Setback::Unknown(message),
+            ApiError::Transient(message)
+            | ApiError::Internal(message)
+            | ApiError::Forbidden(message) => Setback::Unknown(message),
         }
     }
 }
 
 impl Stripe {
     /// Returns a client if the configuration has an API key.
-    pub fn new(client: Client, section: &InvoicesSection) -> Option<Stripe> {
+    pub fn new(host: &Host, client: Client, section: &InvoicesSection) -> Option<Stripe> {
         let authorization = format!("Bearer {}", section.stripe_key.as_ref()?.0.trim());
         Some(Stripe {
+            host: host.clone(),
             client,
             url: section.stripe_url.trim_end_matches('/').to_owned(),
             authorization,
@@ -100,12 +114,25 @@ impl Stripe {
         path: &[&str],
         post: Option<(&str, &[(&str, &str)])>,
     ) -> Result<Value, ApiError> {
+        self.send(path, &[], post).await
+    }
+
+    async fn send(
+        &self,
+        path: &[&str],
+        query: &[(&str, &str)],
+        post: Option<(&str, &[(&str, &str)])>,
+    ) -> Result<Value, ApiError> {
         let unknown = |error: &dyn fmt::Display| ApiError::Transient(format!("Stripe: {error}"));
         let path: String = path
             .iter()
             .map(|part| format!("/{}", utf8_percent_encode(part, IN_A_PATH)))
             .collect();
-        let url = Url::parse(&format!("{}/v1{path}", self.url)).map_err(|error| unknown(&error))?;
+        let mut url =
+            Url::parse(&format!("{}/v1{path}", self.url)).map_err(|error| unknown(&error))?;
+        if !query.is_empty() {
+            url.query_pairs_mut().extend_pairs(query);
+        }
         let request = match post {
             None => Ok(Request::get(url)),
             Some((key, form)) => Request::new(Method::POST, url)
@@ -145,6 +172,51 @@ impl Stripe {
         }
     }
 
+    /// Reads the page of a collection that follows the object `after`, newest first. Also returns whether there are more.
+    pub async fn list(
+        &self,
+        collection: &str,
+        after: Option<&str>,
+    ) -> Result<(Vec<Value>, bool), ApiError> {
+        let mut query = vec![("limit", "100")];
+        query.extend(after.map(|id| ("starting_after", id)));
+        let mut page = self.send(&[collection], &query, None).await?;
+        match page["data"].take() {
+            Value::Array(objects) => Ok((objects, page["has_more"] == true)),
+            _ => Err(ApiError::Rejected(
+                "Stripe's response is not a list".to_owned(),
+            )),
+        }
+    }
+
+    /// Returns the time at which a payment intent has succeeded, if Stripe tells it.
+    pub async fn payment_time(&self, intent: &Value) -> Result<Option<u64>, ApiError> {
+        let charge = self.expand("charges", &intent["latest_charge"]).await?;
+        let transaction = self
+            .expand("balance_transactions", &charge["balance_transaction"])
+            .await?;
+        // Other payment methods succeed days after their charge is created.
+        let is_card = charge["payment_method_details"]["type"] == "card";
+        Ok(dates::created(&transaction).or(dates::created(&charge).filter(|_| is_card)))
+    }
+
+    /// Reads the object that a reference names. Returns null if there is none, or if the API key may not read it.
+    async fn expand(&self, collection: &str, reference: &Value) -> Result<Value, ApiError> {
+        let Some(id) = reference.as_str() else {
+            return Ok(reference.clone());
+        };
+        match self.find(collection, id).await {
+            Err(ApiError::Forbidden(_)) => Ok(Value::Null),
+            found => found,
+        }
+    }
+
+    /// Returns an idempotency key that no earlier attempt has used, so that Stripe cannot repeat an internal error. It is
+    /// safe for a confirmation or a cancellation, because a payment intent succeeds at most once.
+    fn fresh_key(&self, prefix: &str) -> String {
+        format!("{prefix}-{}", self.host.unix_time().as_nanos())
+    }
+
     /// Looks up a customer's default payment method at Stripe.
     async fn default_method(&self, customer: &str) -> Result<String, Setback> {
         let known = self.ask(&["customers", customer], None).await?;
@@ -164,12 +236,15 @@ impl Stripe {
         match self
             .ask(
                 &path,
-                Some((&format!("{id}-off-session"), &[("off_session", "true")])),
+                Some((
+                    &self.fresh_key(&format!("{id}-off-session")),
+                    &[("off_session", "true")],
+                )),
             )
             .await
         {
             Err(ApiError::Rejected(why)) if why.ends_with("Unexpected off_session") => {
-                self.ask(&path, Some((id, &[]))).await
+                self.ask(&path, Some((&self.fresh_key(id), &[]))).await
             }
             answer => answer,
         }
@@ -212,7 +287,14 @@ impl Provider for Stripe {
                     &format!("id:{}", invoice.id),
                 ),
             ];
-            let intent = self.ask(&["payment_intents"], Some((key, &form))).await?;
+            let intent = match self.ask(&["payment_intents"], Some((key, &form))).await {
+                // An intent that the failed request may have created is never confirmed.
+                Err(ApiError::Internal(_)) => {
+                    let key = self.fresh_key(key);
+                    self.ask(&["payment_intents"], Some((&key, &form))).await?
+                }
+                response => response?,
+            };
             intent["id"]
                 .as_str()
                 .map(str::to_owned)
@@ -237,6 +319,26 @@ impl Provider for Stripe {
         })
     }
 
+    fn receipt<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<Option<Receipt>, Setback>> {
+        Box::pin(async move {
+            let unknown = |error: ApiError| Setback::Unknown(error.to_string());
+            let intent = self.find("payment_intents", id).await.map_err(unknown)?;
+            match intent["status"].as_str() {
+                Some("succeeded") => {}
+                Some("processing" | "requires_capture") => return Err(processing(&intent)),
+                _ => return Ok(None),
+            }
+            let (amount, currency) = events::received(&intent)
+                .map_err(|field| Setback::Unknown(format!("payment intent {id}: {field}")))?;
+            let time = self.payment_time(&intent).await.map_err(unknown)?;
+            Ok(Some(Receipt {
+                amount,
+                currency,
+                time,
+            }))
+        })
+    }
+
     fn confirm<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<(), Setback>> {
         Box::pin(async move {
             match self.confirm_off_session(id).await.map_err(Setback::from) {
@@ -250,7 +352,7 @@ impl Provider for Stripe {
 
     fn cancel<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<(), Setback>> {
         Box::pin(async move {
-            let key = format!("{id}-cancel");
+            let key = self.fresh_key(&format!("{id}-cancel"));
             let path = ["payment_intents", id, "cancel"];
             let response = self.ask(&path, Some((&key, &[]))).await;
             // An earlier confirmation may have arrived in the meantime. The next attempt reads the state.
@@ -280,8 +382,16 @@ fn outcome(intent: &Value, rejection: Option<String>) -> Result<(), Setback> {
                 format!("Stripe has not charged it: {status}")
             })))
         }
+        ("processing", _) => Err(processing(intent)),
         (status, _) => Err(Setback::Unknown(format!("Stripe is still at it: {status}"))),
     }
+}
+
+fn processing(intent: &Value) -> Setback {
+    let id = events::id(intent).unwrap_or_default();
+    Setback::Unknown(format!(
+        "{PROCESSING} {id}, which takes days for a direct debit"
+    ))
 }
 
 fn signed(secret: &str, seconds: u64, body: &[u8]) -> (hmac::Key, Vec<u8>) {

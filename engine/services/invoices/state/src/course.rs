@@ -5,6 +5,7 @@ use crate::{
     Invoices, Mutant,
     command::{Command, Order},
     store,
+    stripe::account::{AccountCommand, Action, StripeAccount},
     types::SELLER,
 };
 use holdfast_host::{BoxFuture, Host};
@@ -95,6 +96,14 @@ pub fn pause_after_recovery<'a>(
         let is_used =
             move |tables: Reader<'_>| Ok(Bearing::read(tables, now, None)?.course.is_some());
         if tables.read(Consistency::Linearizable, is_used).await? {
+            let action = Action::Recovered;
+            let command = AccountCommand { now, action };
+            match tables.propose::<StripeAccount>(None, &command).await {
+                // Members of older versions cannot read the Stripe account.
+                Ok(_) | Err(CallError::NotUpgraded) => {}
+                Err(error) => return Err(error),
+            }
+
             let order = Order::Recovered;
             tables
                 .propose::<Invoices>(None, &Command { now, order })

@@ -238,7 +238,7 @@ fn settlement(xml: &mut Writer, document: &Document, output: Output) {
     if let Some(code) = output.payment_means(document) {
         xml.group("ram:SpecifiedTradeSettlementPaymentMeans", |xml| {
             xml.text("ram:TypeCode", code);
-            if code == syntax::ANY_MEANS {
+            if code == syntax::ANY_MEANS || output.is_charged() {
                 return;
             }
             xml.group("ram:PayeePartyCreditorFinancialAccount", |xml| {

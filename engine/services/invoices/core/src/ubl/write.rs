@@ -182,7 +182,8 @@ fn payment(xml: &mut Writer, document: &Document, output: Output) {
             xml.optional("cbc:PaymentDueDate", due_date);
             xml.optional("cbc:PaymentID", payment.reference.as_ref());
             let local = output.local_account(document);
-            let Some(account) = payment.iban.as_ref().or(local) else {
+            let account = payment.iban.as_ref().or(local);
+            let Some(account) = account.filter(|_| !output.is_charged()) else {
                 return;
             };
             let supplement = output.supplement;

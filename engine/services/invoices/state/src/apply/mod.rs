@@ -19,6 +19,7 @@ mod old_matching;
 mod payments;
 mod references;
 mod stripe;
+pub(crate) mod stripe_account;
 mod subscriptions;
 mod supplement;
 mod tasks;
@@ -217,7 +218,7 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
             } => self.with(&invoice, |context, it| {
                 context.reported(it, &intent, amount, currency)
             }),
-            Order::StripeEvent(notice) => Ok(self.stripe_event(notice).map(one)?),
+            Order::StripeEvent(notice) => Ok(self.stripe_event(notice, None).map(one)?),
             Order::StripeLookup(lookup) => self.stripe_lookup(lookup).map(one),
             Order::StripeAssign { payment, invoice } => self.with(&invoice, |context, it| {
                 context.assign_stripe_payment(it, &payment)

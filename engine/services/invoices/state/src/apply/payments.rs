@@ -362,6 +362,10 @@ impl ApplyContext<'_, '_> {
             tracked.other_currency = Some(tracked.facts.currency);
             tracked.facts = Facts::new(currency);
         }
+        let payment = Payment {
+            date: self.received_on(&tracked),
+            ..payment
+        };
         tracked.paid = Some((invoice.place, payment.date));
         tracked.facts.received = amount;
         tracked.is_dismissed = false;

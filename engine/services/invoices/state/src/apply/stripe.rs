@@ -4,7 +4,11 @@ use super::ApplyContext;
 use crate::{
     command::{Applied, conflict, not_found},
     store::{self, Placed, json},
-    stripe::{self, Lookup, Notice, SECOND, Tracked, Transaction},
+    stripe::{
+        self, Lookup, Notice, SECOND, Tracked, Transaction,
+        account::Progress,
+        dates::{RECEIVED, REFUND_FAILED, REFUNDED, Times},
+    },
     types::{Entry, Method, Payment, Work},
 };
 use holdfast_invoice::{Currency, Date};
@@ -15,8 +19,6 @@ use std::collections::BTreeMap;
 const GRACE_PERIOD: u64 = 600 * SECOND;
 /// The maximum number of payments that one command dismisses.
 const MAX_DISMISSED: i64 = 1_000;
-/// The key of the refunds among the booked totals.
-const REFUNDED: &str = "refunded";
 
 /// A total that Stripe has taken from a payment, or returned to it.
 struct Movement {
@@ -36,7 +38,7 @@ fn movements(payment: &Tracked) -> Vec<Movement> {
         let refunded = facts.refunded().min(facts.received.saturating_add(failed));
         add(REFUNDED.to_owned(), -refunded, "Stripe refund".to_owned());
         add(
-            "refund-failed".to_owned(),
+            REFUND_FAILED.to_owned(),
             failed,
             "Failed Stripe refund".to_owned(),
         );
@@ -85,7 +87,7 @@ impl ApplyContext<'_, '_> {
         store::at(self.tables(), place)?.ok_or(SqlError::QueryReturnedNoRows)
     }
 
-    fn save_stripe_payment(&self, payment: &Tracked) -> Result<(), SqlError> {
+    pub(super) fn save_stripe_payment(&self, payment: &Tracked) -> Result<(), SqlError> {
         let sql = "INSERT INTO invoices_stripe (id, charge, place, alarm_at, lookup_at, body) VALUES (?1, ?2, ?3, ?4, ?5, ?6)
                    ON CONFLICT DO UPDATE SET charge = ?2, place = ?3, alarm_at = ?4, lookup_at = ?5, body = ?6";
         let place = payment.paid.map(|(place, _)| place);
@@ -103,8 +105,13 @@ impl ApplyContext<'_, '_> {
         self.change.execute(sql, values).map(drop)
     }
 
-    /// Merges an event into the state of its payment, and books the result if the payment has an invoice.
-    pub(super) fn stripe_event(&mut self, notice: Notice) -> Result<(), SqlError> {
+    /// Merges an event into the state of its payment, and books the result if the payment has an invoice. Commands
+    /// before data version 30 have no `times`.
+    pub(super) fn stripe_event(
+        &mut self,
+        notice: Notice,
+        times: Option<Times>,
+    ) -> Result<(), SqlError> {
         let mut payment = self.stripe_payment(&notice.payment, notice.facts.currency)?;
         self.change.concerns(&payment.id);
 
@@ -115,6 +122,9 @@ impl ApplyContext<'_, '_> {
         };
         payment.quiet_until = payment.quiet_until.min(quiet_until);
         payment.time = payment.time.max(notice.time);
+        if let Some(times) = times {
+            payment.dates.get_or_insert_default().merge(times);
+        }
 
         let before = (payment.facts.totals(), payment.other_currency);
         if notice.facts.currency == payment.facts.currency {
@@ -206,21 +216,29 @@ impl ApplyContext<'_, '_> {
                 continue;
             }
 
-            let mut amount = total - booked;
-            if key == REFUNDED {
-                let recorded = self.unmatched_refunds(invoice.place)?.min(-amount);
+            let mut unmatched = if key == REFUNDED {
+                self.unmatched_refunds(invoice.place)?
+            } else {
+                0
+            };
+            let mut sum = booked.abs();
+            for (date, part) in
+                self.divide_by_date(&mut payment, &key, total.abs(), total.abs() - sum)
+            {
+                let recorded = unmatched.min(part);
+                unmatched -= recorded;
                 payment.recorded_by_user += recorded;
-                amount += recorded;
-            }
-            if amount != 0 {
-                let movement = Payment {
-                    id: format!("stripe:{}:{key}:{}", payment.id, total.abs()),
-                    amount,
-                    date: self.stripe_date(&payment, payment.time),
-                    method: Method::Stripe,
-                    note: Some(note.clone()),
-                };
-                self.take_described_payment(invoice, movement, &note)?;
+                sum += part;
+                if part > recorded {
+                    let movement = Payment {
+                        id: format!("stripe:{}:{key}:{sum}", payment.id),
+                        amount: total.signum() * (part - recorded),
+                        date,
+                        method: Method::Stripe,
+                        note: Some(note.clone()),
+                    };
+                    self.take_described_payment(invoice, movement, &note)?;
+                }
             }
             payment.booked.insert(key, total);
         }
@@ -233,9 +251,57 @@ impl ApplyContext<'_, '_> {
                 && payment.booked_transactions.insert(id.clone())
             {
                 self.book_transaction(invoice, &payment, (&id, transaction), amount)?;
+                if payment.dates.is_some() || Progress::read(self.tables())?.since.is_some() {
+                    self.mark_booked(&id)?;
+                }
             }
         }
         self.save_stripe_payment(&payment)
+    }
+
+    /// Divides the unsigned amount by which a total has grown among the days on which Stripe moved it.
+    fn divide_by_date(
+        &self,
+        payment: &mut Tracked,
+        key: &str,
+        total: i64,
+        mut growth: i64,
+    ) -> BTreeMap<Date, i64> {
+        let latest = self.stripe_date(payment, payment.time);
+        let Some(mut dates) = payment.dates.take() else {
+            return BTreeMap::from([(latest, growth)]);
+        };
+
+        let mut moved = BTreeMap::new();
+        let mut before = 0;
+        for (time, total) in dates.history(&payment.facts, key, total) {
+            *moved
+                .entry(self.stripe_date(payment, Some(time)))
+                .or_insert(0) += total - before;
+            before = total;
+        }
+
+        let mut parts = BTreeMap::new();
+        for (date, amount) in moved {
+            let booked = dates.booked.entry(format!("{key}:{date}")).or_insert(0);
+            let part = (amount - *booked).clamp(0, growth);
+            *booked += part;
+            growth -= part;
+            parts.insert(date, part);
+        }
+        *parts.entry(latest).or_insert(0) += growth;
+        parts.retain(|_, part| *part > 0);
+        payment.dates = Some(dates);
+        parts
+    }
+
+    /// Returns the day on which Stripe took a payment, or today if no event has told it.
+    pub(super) fn received_on(&self, payment: &Tracked) -> Date {
+        let time = payment
+            .dates
+            .as_ref()
+            .and_then(|dates| dates.times.get(RECEIVED));
+        self.stripe_date(payment, time.copied())
     }
 
     /// Returns the Stripe refunds that users have recorded for an invoice, and that Stripe has not reported yet.

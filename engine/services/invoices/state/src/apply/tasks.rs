@@ -23,7 +23,7 @@ const LONGEST_FOR_MONEY: u64 = 1_800;
 /// The retry delay while billing is paused.
 const BRAKED: Duration = Duration::from_secs(3_600);
 /// The number of outbox lanes for ledger entries, so that many entries share one fsync of the ledger's log.
-const LEDGER_LANES: i64 = 24;
+pub(super) const LEDGER_LANES: i64 = 24;
 
 impl ApplyContext<'_, '_> {
     /// Queues a task behind the others for the same invoice and lane.

@@ -2,15 +2,21 @@
 //!
 //! Events have the API version of their webhook endpoint, so only fields that all versions have are required.
 
-use super::{Dispute, Facts, Notice, Refund, Transaction};
+use super::{
+    Dispute, Facts, Notice, Refund, SECOND, Transaction,
+    account::{Action, BalanceTransaction, Claim, Event, Payout},
+    dates,
+};
 use crate::command::Order;
-use holdfast_invoice::{Currency, MAX_AMOUNT};
+use holdfast_invoice::{Currency, Date, MAX_AMOUNT};
 use serde_json::Value;
 
 /// The payment intent metadata key that holds the invoice id or number.
 pub const INVOICE: &str = "holdfast_invoice";
 /// The maximum length of a Stripe id, in bytes.
 const MAX_ID: usize = 255;
+/// The maximum length of a description that is kept, in characters.
+const MAX_DESCRIPTION: usize = 100;
 
 /// A field of a Stripe object that is missing or invalid.
 #[derive(Debug)]
@@ -79,6 +85,45 @@ pub fn transaction(object: &Value) -> Parsed<Transaction> {
         amount: signed_amount(object, "amount", currency)?,
         fee: signed_amount(object, "fee", currency)?,
         created: object["created"].as_u64(),
+    })
+}
+
+/// Returns the amount that a payment intent has collected, and its currency.
+pub fn received(intent: &Value) -> Parsed<(i64, Currency)> {
+    let mut facts = Facts::new(currency(intent)?);
+    facts.add_received(intent, "amount_received")?;
+    Ok((facts.received, facts.currency))
+}
+
+fn name(object: &Value, field: &'static str) -> Parsed<String> {
+    id(&object[field])
+        .map(str::to_owned)
+        .ok_or(InvalidField(field))
+}
+
+pub fn balance_transaction(object: &Value) -> Parsed<BalanceTransaction> {
+    let amounts = transaction(object)?;
+    amounts.created.ok_or(InvalidField("created"))?;
+    let description = object["description"].as_str().map(|text| {
+        let printable = text.chars().filter(|letter| !letter.is_control());
+        printable.take(MAX_DESCRIPTION).collect()
+    });
+    Ok(BalanceTransaction {
+        id: name(object, "id")?,
+        kind: name(object, "type")?,
+        source: name(object, "source").ok(),
+        description,
+        amounts,
+    })
+}
+
+pub fn payout(object: &Value) -> Parsed<Payout> {
+    // Stripe gives the day of arrival as its midnight in UTC.
+    let arrival = object["arrival_date"].as_u64();
+    Ok(Payout {
+        id: name(object, "id")?,
+        status: name(object, "status")?,
+        arrival: arrival.and_then(|seconds| Date::at(seconds.saturating_mul(SECOND), "UTC")),
     })
 }
 
@@ -238,7 +283,52 @@ pub fn notice(event: &Value) -> Parsed<Option<Notice>> {
     }))
 }
 
-/// Returns the command for an event that reports a payment and names its invoice.
+/// Returns the actions that apply an event. A payment comes first, and the rest applies even if its invoice rejects it.
+pub fn actions(event: &Value) -> Parsed<Vec<Action>> {
+    let notice = notice(event)?;
+    let object = &event["data"]["object"];
+    let is_collecting = matches!(
+        event["type"].as_str(),
+        Some(
+            "payment_intent.succeeded"
+                | "payment_intent.processing"
+                | "payment_intent.amount_capturable_updated"
+        )
+    );
+    let named = id(object).zip(object["metadata"][INVOICE].as_str());
+    let claim = named
+        .filter(|_| is_collecting)
+        .map(|(intent, invoice)| Claim {
+            intent: intent.to_owned(),
+            invoice: invoice.to_owned(),
+        });
+    if notice.is_none() && claim.is_none() {
+        return Ok(Vec::new());
+    }
+
+    let created = dates::created(event);
+    let payment = notice
+        .as_ref()
+        .zip(claim.clone())
+        .map(|(notice, claim)| Action::Payment {
+            invoice: claim.invoice,
+            intent: claim.intent,
+            amount: notice.facts.received,
+            currency: notice.facts.currency,
+            time: created,
+        });
+    let times = notice.as_ref().map(|notice| dates::of_event(event, notice));
+    let rest = Action::Event(Event {
+        id: id(event).map(str::to_owned),
+        created,
+        times: times.unwrap_or_default(),
+        notice,
+        claim,
+    });
+    Ok(payment.into_iter().chain([rest]).collect())
+}
+
+/// Returns the command of data version 9 for an event that reports a payment and names its invoice.
 pub fn payment(event: &Value, notice: &Notice) -> Option<Order> {
     let invoice = event["data"]["object"]["metadata"][INVOICE].as_str()?;
     (event["type"] == "payment_intent.succeeded").then(|| Order::Collected {

@@ -4,6 +4,8 @@
 //! merge to the same result in any order. The totals that follow from them never decrease, and `apply` books the
 //! difference between those totals and what it has booked before.
 
+pub mod account;
+pub mod dates;
 pub mod events;
 
 use crate::store::body;
@@ -193,6 +195,8 @@ pub struct Tracked {
     /// A currency other than the payment's, in which an event has reported money.
     pub other_currency: Option<Currency>,
     pub is_dismissed: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dates: Option<dates::Dates>,
 }
 
 impl Tracked {
@@ -213,6 +217,7 @@ impl Tracked {
             quiet_until: u64::MAX,
             other_currency: None,
             is_dismissed: false,
+            dates: None,
         }
     }
 

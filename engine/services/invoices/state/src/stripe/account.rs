@@ -1,0 +1,338 @@
+//! The commands that need data version 30: dated events, the lists of the Stripe account, and collection methods.
+//!
+//! The leader reads the account in *rounds*. A round pages through each [`List`], newest first, and commits its cursor with
+//! every page, so the next leader continues it.
+
+use super::{Notice, Transaction, dates::Times};
+use crate::{
+    Mutant,
+    apply::stripe_account,
+    command::{Applied, CommandError, Outcome, as_json},
+    course::Bearing,
+    store::{self, Placed, body, json},
+    types::Work,
+};
+use holdfast_invoice::{Collection, Currency, Date};
+use holdfast_tables::{Change, Migration, Reader, Schema, Service, SqlError};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The number of consecutive failed requests that raises the alarm. They take about an hour.
+const MAX_FAILURES: u32 = 14;
+/// The number of days by which the date in a backup may be ahead of a payment that the backup lacks.
+const RESTORE_MARGIN: i64 = 2;
+
+/// The table service of these commands. It also changes the tables of `invoices`.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct StripeAccount {
+    pub mutant: Option<Mutant>,
+}
+
+impl Service for StripeAccount {
+    type Command = AccountCommand;
+    type Outcome = Outcome;
+    type Refusal = CommandError;
+
+    const SCHEMA: Schema = Schema {
+        name: "invoices-stripe",
+        migrations: &[Migration {
+            number: 1,
+            name: "account",
+            sql: include_str!("../schema/001-stripe.sql"),
+        }],
+    };
+    const SINCE: u32 = 30;
+
+    fn apply(&self, change: &mut Change<'_>, command: AccountCommand) -> Applied<Outcome> {
+        stripe_account::apply(change, command, self.mutant)
+    }
+
+    fn restored(&self, change: &mut Change<'_>) -> Result<(), SqlError> {
+        record_restore(change)
+    }
+}
+
+/// An action with the proposing node's time, in nanoseconds.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct AccountCommand {
+    pub now: u64,
+    #[serde(with = "as_json")]
+    pub action: Action,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Action {
+    /// Requests a round, and sets the start date if there is none or one is given.
+    Read {
+        since: Option<Date>,
+    },
+    /// Holds back charges until a round has completed.
+    Recovered,
+    /// Pays an invoice on the day of `time`, unless the payment intent has already paid one.
+    Payment {
+        invoice: String,
+        intent: String,
+        amount: i64,
+        currency: Currency,
+        time: Option<u64>,
+    },
+    Event(Event),
+    Page(Page),
+    /// Records that a round has failed to serve the requests up to `request`.
+    Failed {
+        request: u64,
+        error: String,
+        /// Whether the next attempt starts a new round, because this one would fail again.
+        is_permanent: bool,
+    },
+    /// Books a batch of pending payouts and fees.
+    Book,
+    SetCollection {
+        invoice: String,
+        method: Collection,
+    },
+}
+
+/// An event, without the payment that it may report.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Event {
+    pub id: Option<String>,
+    pub created: Option<u64>,
+    pub notice: Option<Notice>,
+    pub times: Times,
+    pub claim: Option<Claim>,
+}
+
+/// A payment intent that names an invoice, and has collected money or is collecting it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Claim {
+    pub intent: String,
+    pub invoice: String,
+}
+
+/// The lists of the account, in the order of a round.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum List {
+    Events,
+    /// Read only after a restore, because Stripe keeps events for just 30 days.
+    PaymentIntents,
+    BalanceTransactions,
+    Payouts,
+}
+
+/// The position of a round.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Round {
+    /// The latest request that preceded the round.
+    pub request: u64,
+    /// The first day whose events it applies.
+    pub since: Date,
+    pub list: List,
+    /// The id of the last object that was read.
+    pub after: Option<String>,
+    /// The latest `created` that was read from this list.
+    pub newest: u64,
+}
+
+/// A page of a list. Events and payment intents are applied by separate commands before it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Page {
+    /// The [`Progress::revision`] that the page continues.
+    pub revision: u64,
+    /// The position after the page. The list has ended if it has no cursor.
+    pub round: Round,
+    pub transactions: Vec<BalanceTransaction>,
+    pub payouts: Vec<Payout>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct BalanceTransaction {
+    pub id: String,
+    /// Stripe's `type`.
+    pub kind: String,
+    /// The id of the charge, refund, dispute or payout.
+    pub source: Option<String>,
+    pub description: Option<String>,
+    pub amounts: Transaction,
+}
+
+impl BalanceTransaction {
+    /// Returns the account, without its currency, that takes the amount. There is none if the transaction belongs to a
+    /// payment, or if only the user knows its purpose.
+    pub(crate) fn account(&self) -> Option<&'static str> {
+        match self.kind.as_str() {
+            "payout" | "payout_cancel" | "payout_failure" => Some("assets:in-transit:stripe"),
+            "stripe_fee" | "stripe_fx_fee" | "tax_fee" => Some("expenses:stripe-fees"),
+            _ => None,
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Payout {
+    pub id: String,
+    pub status: String,
+    pub arrival: Option<Date>,
+}
+
+/// The state of reading the account.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Progress {
+    /// The start date, from the first request onwards.
+    pub since: Option<Date>,
+    /// Whether the date of the first invoice replaces `since` if it is earlier.
+    pub follows_invoices: bool,
+    /// The first day whose payments may have been lost in a restore or recovery. No card is charged while it is set.
+    pub restored: Option<Date>,
+    /// The number of requests for a round.
+    pub requested: u64,
+    /// The latest request for which a round has completed or failed.
+    pub served: u64,
+    /// Increases with each change of `round`.
+    pub revision: u64,
+    pub round: Option<Round>,
+    /// The time up to which each list has been read completely, by Stripe's clock.
+    pub read_until: BTreeMap<List, u64>,
+    /// The day from which the events have been read.
+    pub events_since: Option<Date>,
+    /// The end of the last round, in nanoseconds.
+    pub completed_at: Option<u64>,
+    pub failures: u32,
+    pub error: Option<String>,
+    /// The net sum of the balance transactions in each currency.
+    pub balances: Vec<(Currency, i64)>,
+}
+
+impl Progress {
+    pub fn read(tables: Reader<'_>) -> Result<Progress, SqlError> {
+        let progress = tables.first("SELECT body FROM invoices_stripe_progress", [], body)?;
+        Ok(progress.unwrap_or_default())
+    }
+
+    pub(crate) fn save(&self, change: &Change<'_>) -> Result<(), SqlError> {
+        let sql = "INSERT OR REPLACE INTO invoices_stripe_progress VALUES (1, ?1)";
+        change.execute(sql, [json(self)]).map(drop)
+    }
+
+    /// Returns the first day whose payouts and separate fees are booked.
+    pub fn start_date(&self, tables: Reader<'_>) -> Result<Option<Date>, SqlError> {
+        if !self.follows_invoices {
+            return Ok(self.since);
+        }
+        let sql = "SELECT summary -> 'issue_date' FROM invoices NOT INDEXED WHERE number IS NOT NULL ORDER BY place LIMIT 1";
+        let first: Option<Date> = tables.first(sql, [], body)?;
+        Ok(self.since.into_iter().chain(first).min())
+    }
+
+    /// Returns the reason why no card may be charged.
+    pub fn hold(&self) -> Option<String> {
+        self.restored?;
+        let cause = self.error.as_ref().map(|error| format!(" ({error})"));
+        Some(format!(
+            "after a restore or recovery, no card is charged until Stripe's payments have been read{}. \
+             `engine invoices stripe-read` tries that now",
+            cause.unwrap_or_default()
+        ))
+    }
+
+    /// Returns the alarm for an account that cannot be read.
+    pub fn warning(&self) -> Option<String> {
+        let error = self
+            .error
+            .as_ref()
+            .filter(|_| self.failures >= MAX_FAILURES)?;
+        Some(format!(
+            "the Stripe account cannot be read: {error}. Fix the cause and run `engine invoices stripe-read`"
+        ))
+    }
+}
+
+pub(crate) fn record_restore(change: &Change<'_>) -> Result<(), SqlError> {
+    let mut progress = Progress::read(**change)?;
+    let course = Bearing::read(**change, 0, None)?.course;
+    let Some(day) = course.map(|course| course.day).or(progress.since) else {
+        return Ok(());
+    };
+
+    let day = day.plus(-RESTORE_MARGIN);
+    progress.restored = Some(progress.restored.map_or(day, |earlier| earlier.min(day)));
+    // A round in the backup has not seen what followed it.
+    progress.round = None;
+    progress.revision += 1;
+    progress.requested += 1;
+    progress.save(change)
+}
+
+/// Returns a batch of the payouts and separate fees that are to be booked, with their row ids.
+pub fn pending_transactions(
+    tables: Reader<'_>,
+    since: Date,
+) -> Result<Vec<(i64, BalanceTransaction)>, SqlError> {
+    let sql = "SELECT sequence, body FROM invoices_stripe_transactions
+               WHERE is_pending AND day >= ?1 ORDER BY day, sequence LIMIT 100";
+    tables.all(sql, [since.number()], |row| {
+        Ok((row.get(0)?, store::column(row, 1)?))
+    })
+}
+
+pub fn has_event(tables: Reader<'_>, id: &str) -> Result<bool, SqlError> {
+    let sql = "SELECT count(*) FROM invoices_stripe_events WHERE id = ?1";
+    tables.one(sql, [id], |row| row.get(0))
+}
+
+pub fn has_transaction(tables: Reader<'_>, id: &str) -> Result<bool, SqlError> {
+    let sql = "SELECT count(*) FROM invoices_stripe_transactions WHERE id = ?1";
+    tables.one(sql, [id], |row| row.get(0))
+}
+
+pub fn payout(tables: Reader<'_>, id: &str) -> Result<Option<Payout>, SqlError> {
+    let sql = "SELECT body FROM invoices_stripe_payouts WHERE id = ?1";
+    tables.first(sql, [id], body)
+}
+
+/// Returns the payment intents that name an invoice, except those that are booked or dismissed.
+pub fn claims(tables: Reader<'_>, invoice: &Placed) -> Result<Vec<Claim>, SqlError> {
+    let sql = "SELECT intent, invoice FROM invoices_stripe_claims
+               WHERE invoice IN (?1, 'id:' || ?1, ?2, 'number:' || ?2) ORDER BY intent";
+    let names = [invoice.summary.id.as_str(), invoice.summary.name()];
+    let mut claims = Vec::new();
+    for (intent, name) in tables.all(sql, names, |row| <(String, String)>::try_from(row))? {
+        let payment = super::find(tables, &intent)?;
+        let is_resolved = payment.is_some_and(|it| it.paid.is_some() || it.is_dismissed);
+        // The query ignores case, which distinguishes ids.
+        let named = crate::command::separated(store::find(tables, &name))?;
+        if !is_resolved && !named.is_ok_and(|named| named.place != invoice.place) {
+            claims.push(Claim {
+                intent,
+                invoice: name,
+            });
+        }
+    }
+    Ok(claims)
+}
+
+/// Returns how an invoice is paid. Its charges prevail over the method that a user has set.
+pub fn collection(tables: Reader<'_>, invoice: &Placed) -> Result<Collection, SqlError> {
+    let tasks = store::tasks(tables, invoice.place)?;
+    let mut charges = tasks.iter().map(|row| &row.task);
+    let last_charge = charges.rfind(|task| matches!(task.work, Work::Charge(_)));
+    let sql = "SELECT count(*) > 0 FROM invoices_stripe WHERE place = ?1";
+    let has_payment: bool = tables.one(sql, [invoice.place], |row| row.get(0))?;
+
+    if last_charge.is_some_and(|task| !task.state.has_ended())
+        || (has_payment && invoice.summary.open == 0)
+    {
+        return Ok(Collection::Automatic);
+    }
+    if last_charge.is_some() {
+        // The charge was declined, or its money has gone back, and nothing repeats it.
+        return Ok(Collection::Transfer);
+    }
+    let sql = "SELECT method FROM invoices_collection WHERE place = ?1";
+    Ok(tables
+        .first(sql, [invoice.place], body)?
+        .unwrap_or_default())
+}
