@@ -4,6 +4,7 @@
 //! `engine demo` shows. The simulator runs the same shop for a day.
 
 mod audit;
+mod books;
 mod catalog;
 mod open;
 mod peers;

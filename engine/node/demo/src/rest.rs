@@ -72,9 +72,9 @@ impl Rest {
     }
 
     /// Posts raw bytes.
-    pub async fn upload(&self, target: &str, file: &'static [u8]) -> Result<Value> {
+    pub async fn upload(&self, target: &str, file: impl Into<Bytes>) -> Result<Value> {
         let mut call = self.change(Method::POST, target);
-        call.body = Bytes::from_static(file).into();
+        call.body = file.into().into();
         self.send(call).await
     }
 

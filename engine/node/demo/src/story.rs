@@ -39,6 +39,16 @@ pub async fn play(shop: &Shop, stage: &mut impl Stage) -> Result {
         "checked",
         "every node has each order once, in all services, and every line of the notes",
     );
+
+    let sheet = shop.balance_sheet().await?;
+    stage.tell(
+        "bank",
+        "the statement is imported and agrees with the ledger; the balance sheet has:",
+    );
+    for (account, amount) in sheet {
+        let (amount, currency) = (major(amount), shop.settings.currency);
+        stage.tell("ledger", &format!("{account:<24}{amount:>9} {currency}"));
+    }
     Ok(())
 }
 

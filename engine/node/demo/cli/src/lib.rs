@@ -151,6 +151,7 @@ The console is at {console}. In another terminal, try:
   engine sql 'SELECT variant, count(*), sum(net) FROM sales GROUP BY variant'
   engine experiments report ranking
   engine invoices list
+  engine ledger balance-sheet
   engine ledger export | tail -n 20
   engine documents get shop/notes
   engine cluster status
