@@ -4,7 +4,9 @@ use super::ledger_entries::{self, Entries};
 use holdfast_api::{Backend, Consistency, Planted, Problem, ProblemKind, launch::StartContext};
 use holdfast_bank::{Bank, Books, Entry, Mutant, Position, participant::Participant};
 use holdfast_host::BoxFuture;
-use holdfast_ledger_service::api::{AccountName, AccountReply, AccountRequest, GetAccount};
+use holdfast_ledger_service::api::{
+    AccountName, AccountReply, AccountRequest, GetAccount, PeriodChecks,
+};
 use holdfast_money::Currency;
 use std::sync::Arc;
 
@@ -37,10 +39,19 @@ pub(crate) fn connect(context: &mut StartContext) {
     if let Some(entries) = Entries::connect(context, "bank", CODE) {
         let backend = context.backend();
         let books: Arc<dyn Books> = Arc::new(Ledger { entries, backend });
+        context.add_part(period_checks(context.backend(), books.clone()));
         context.setup.resources.insert(books);
     }
     let setup = &mut context.setup;
     setup.resources.insert(tables(&setup.planted));
+}
+
+/// Lets the ledger ask the bank book what is unfinished before it closes a period.
+fn period_checks(backend: Arc<Backend>, books: Arc<dyn Books>) -> PeriodChecks {
+    PeriodChecks(Box::new(move |last_day| {
+        let (backend, books) = (backend.clone(), books.clone());
+        Box::pin(async move { holdfast_bank::api::unfinished(&backend, &*books, last_day).await })
+    }))
 }
 
 struct Ledger {

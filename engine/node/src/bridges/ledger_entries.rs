@@ -33,9 +33,12 @@ pub(crate) struct Entries {
     code: u16,
 }
 
-/// Returns the ID for an entry dated in a closed period. Such an entry is dated on the day it is booked instead.
-fn late(id: &str) -> String {
-    format!("{id}:late")
+/// The suffixes of the ids under which an entry may be booked. An entry that is dated in a closed period gets the next one,
+/// and the first open day. The last is needed if that day is closed too, between the description and the transfers.
+const SUFFIXES: [&str; 3] = ["", ":late", ":later"];
+
+fn ids_of(id: &str) -> [String; SUFFIXES.len()] {
+    SUFFIXES.map(|suffix| format!("{id}{suffix}"))
 }
 
 impl Entries {
@@ -124,27 +127,37 @@ impl Entries {
 
         // An entry that was booked late must keep that id, even if it now has a date in an open period.
         let context = self.context::<Book>();
-        let late_ids: Vec<String> = entries.iter().map(|entry| late(entry.id)).collect();
-        let were_late = api::are_booked(&context, &late_ids).await?;
-        let request = |(entry, was_late): (&Entry<'_>, bool)| {
-            if was_late {
-                self.late_request(entry)
-            } else {
-                self.request(entry)
-            }
-        };
-        let requests: Vec<BookRequest> = entries.iter().zip(were_late).map(request).collect();
-        let mut results = api::book_all(&context, &requests).await;
+        let late_ids = entries
+            .iter()
+            .flat_map(|entry| ids_of(entry.id).into_iter().skip(1));
+        let are_booked = api::are_booked(&context, &Vec::from_iter(late_ids)).await?;
+        let suffix = |booked: &[bool]| booked.iter().position(|is| *is).map_or(0, |late| late + 1);
+        let suffixes = are_booked.chunks(SUFFIXES.len() - 1).map(suffix);
 
-        let (closed, requests): (Vec<_>, Vec<_>) = results
-            .iter_mut()
-            .zip(entries)
-            .filter(|(result, _)| matches!(result, Err(problem) if is_of_closed_period(problem)))
-            .map(|(result, entry)| (result, self.late_request(entry)))
-            .unzip();
-        let late_results = api::book_all(&context, &requests).await;
-        for (result, late_result) in closed.into_iter().zip(late_results) {
-            *result = late_result;
+        let mut pending: Vec<(usize, usize)> = suffixes.enumerate().collect();
+        let mut results = vec![Ok(()); entries.len()];
+        while !pending.is_empty() {
+            let mut open_day = None;
+            if pending.iter().any(|(_, suffix)| *suffix > 0) {
+                open_day = api::first_open_day(&context).await?;
+            }
+            let request = |(index, suffix): &(usize, usize)| {
+                let mut request = self.request(&entries[*index]);
+                if *suffix > 0 {
+                    request.id += SUFFIXES[*suffix];
+                    request.date.clone_from(&open_day);
+                }
+                request
+            };
+            let requests = Vec::from_iter(pending.iter().map(request));
+            let booked = api::book_all(&context, &requests).await;
+
+            for ((index, suffix), result) in std::mem::take(&mut pending).into_iter().zip(booked) {
+                if result.as_ref().is_err_and(is_of_closed_period) && suffix + 1 < SUFFIXES.len() {
+                    pending.push((index, suffix + 1));
+                }
+                results[index] = result;
+            }
         }
         Ok(results)
     }
@@ -169,25 +182,17 @@ impl Entries {
         }
     }
 
-    fn late_request(&self, entry: &Entry<'_>) -> BookRequest {
-        BookRequest {
-            id: late(entry.id),
-            date: None,
-            ..self.request(entry)
-        }
-    }
-
     /// Returns whether entries were booked under all of the ids.
     pub async fn has_all(&self, ids: &[String]) -> Result<bool, Problem> {
-        let both: Vec<String> = ids.iter().flat_map(|id| [id.clone(), late(id)]).collect();
-        let booked = api::are_booked(&self.context::<GetTransaction>(), &both).await?;
-        Ok(booked.chunks(2).all(|pair| pair.contains(&true)))
+        let all: Vec<String> = ids.iter().flat_map(|id| ids_of(id)).collect();
+        let booked = api::are_booked(&self.context::<GetTransaction>(), &all).await?;
+        Ok(booked.chunks(SUFFIXES.len()).all(|ids| ids.contains(&true)))
     }
 
     /// Reads the postings that were booked under an id, with debits positive. Returns `None` if it was not booked, and
     /// no postings if it was reversed.
     pub async fn postings(&self, id: &str) -> Result<Option<BTreeMap<String, i64>>, Problem> {
-        for id in [id.to_owned(), late(id)] {
+        for id in ids_of(id) {
             let request = TransactionRequest {
                 id,
                 consistency: Consistency::Linearizable,

@@ -139,7 +139,7 @@ async function account(main, name) {
  * @param {string} description
  */
 function origin(id, description) {
-  const [, invoice] = /^invoice:(.+):\d+(:late)?$/.exec(id) ?? [];
+  const [, invoice] = /^invoice:(.+):\d+(:later?)?$/.exec(id) ?? [];
   const [, payout] = /^Payout (\S+) to /.exec(description) ?? [];
   if (invoice) return link(`Invoice ${invoice}`, "invoices", "show", invoice);
   return payout ? link(`Payout ${payout}`, "payouts", "show", payout) : id.startsWith("bank:") && link("Bank lines", "bank", "matched");

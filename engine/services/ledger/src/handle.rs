@@ -1,16 +1,18 @@
-use crate::{Books, Change, Mutant, Whole, account_cache::AccountCache};
+use crate::{Books, Change, Mutant, Whole, account_cache::AccountCache, api::DatedTotals};
 use bytes::Bytes;
 use holdfast_api::DiskGroup;
 use holdfast_host::{Execution, Host};
 use holdfast_ledger::Ledger;
 use holdfast_replica::{Consistency, DiskMachineError, RequestError};
-use std::any::Any;
+use std::{any::Any, sync::Arc};
+use tokio::sync::Mutex;
 
 /// A handle to a node's ledger. Clones refer to the same ledger.
 #[derive(Clone)]
 pub struct LedgerHandle {
     group: DiskGroup,
     pub(crate) accounts: AccountCache,
+    pub(crate) dated: Arc<Mutex<DatedTotals>>,
     /// A planted bug in the API operations.
     pub(crate) mutant: Option<Mutant>,
 }
@@ -21,6 +23,7 @@ impl LedgerHandle {
         LedgerHandle {
             group,
             accounts: AccountCache::default(),
+            dated: Arc::default(),
             mutant,
         }
     }

@@ -16,7 +16,7 @@ pub const MANIFEST: Manifest = Manifest {
     group: Some(&GROUP),
     aliases: &["journal"],
     request_tasks: &["ledger-client"],
-    admin_operations: &["ledgerClose"],
+    admin_operations: &["ledgerClose", "ledgerClosePeriod"],
     ..Manifest::new(&SERVICE)
 };
 

@@ -3,10 +3,12 @@
 mod accounts;
 mod import;
 mod lines;
+mod period;
 mod reconcile;
 
 pub use import::{IMPORT_PATH, ImportReply, read_statements};
 pub use lines::BookLine;
+pub use period::unfinished;
 pub use reconcile::wait_until_booked;
 
 use crate::{Bank, Books};

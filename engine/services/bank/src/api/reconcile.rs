@@ -132,8 +132,15 @@ async fn reconcile(
     _: EmptyRequest,
 ) -> HandlerResult<BankReconciliation> {
     let books = Parts::of(context.parts).books()?;
-    wait_until_booked(context.backend).await?;
-    let summaries = context.backend.read_tables(Consistency::Stale, |tables| {
+    Ok(reconciliation(context.backend, books).await?.into())
+}
+
+pub(super) async fn reconciliation(
+    backend: &Backend,
+    books: &dyn Books,
+) -> Result<BankReconciliation, Problem> {
+    wait_until_booked(backend).await?;
+    let summaries = backend.read_tables(Consistency::Stale, |tables| {
         let accounts = account::all(tables)?.into_iter();
         accounts.map(|account| summarise(tables, account)).collect()
     });
@@ -196,8 +203,7 @@ async fn reconcile(
         agrees,
         accounts,
         balances,
-    }
-    .into())
+    })
 }
 
 impl BankReconciliation {

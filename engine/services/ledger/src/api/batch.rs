@@ -5,7 +5,7 @@ use super::{
     AccountName, BookRequest,
     account_name::Ids,
     booking::{
-        Cause, create_chains, is_booked, number_of, number_of_transfer, refused_causes,
+        Cause, create_chains, date, is_booked, number_of, number_of_transfer, refused_causes,
         refused_words,
     },
     create, read, tables,
@@ -184,6 +184,16 @@ pub fn are_booked<'a>(
             .iter()
             .map(|number| booked.contains(number))
             .collect())
+    })
+}
+
+/// Returns the first day after the closed periods, if any is closed. An entry that belongs to one of them gets this date.
+pub fn first_open_day<'a>(
+    context: &'a RequestContext<'_>,
+) -> BoxFuture<'a, Result<Option<String>, Problem>> {
+    Box::pin(async move {
+        let closed = tables(context, Consistency::Linearizable, closed_until).await?;
+        Ok(closed.map(|last| date(last + 1)))
     })
 }
 

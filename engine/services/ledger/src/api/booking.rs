@@ -3,7 +3,7 @@
 use super::{accounts::balance, create, ledger, read, refused, tables};
 use crate::{
     Change, Mutant,
-    journal::{DAY, Description, Journal, JournalError, Named, described, names},
+    journal::{DAY, Dated, Description, Journal, JournalError, Named, described, names},
 };
 use holdfast_api::{Consistency, Problem, ProblemKind as P, RequestContext};
 use holdfast_host::Execution;
@@ -14,6 +14,8 @@ use xxhash_rust::xxh3::xxh3_128;
 
 /// Maximum number of transfers per transaction.
 pub(super) const MAX_PARTS: usize = 4_000;
+/// Most transactions have fewer transfers than this.
+const USUAL_PARTS: usize = 8;
 
 /// Returns the transaction number, which all its transfers carry in `user_data_128`.
 pub(super) fn number_of(transaction: &str) -> u128 {
@@ -48,18 +50,43 @@ pub(super) fn transaction_of(transfer: &Transfer) -> Option<u128> {
 
 /// Returns the transfers of a transaction in order, or none if it was not booked.
 pub(super) fn parts<H: History>(ledger: &Ledger<H>, transaction: u128) -> Vec<Event> {
-    let mut parts = Vec::new();
-    if let Found::Transfer(first) = ledger.history().find(part_id(transaction, 0)) {
+    let Found::Transfer(first) = ledger.history().find(part_id(transaction, 0)) else {
+        return Vec::new();
+    };
+    let read = |limit: usize| {
         // They were created in one batch, so their timestamps are consecutive.
-        let times = first.timestamp..=first.timestamp + MAX_PARTS as u64;
-        let mut show = |event: &Event| {
+        let times = first.timestamp..=first.timestamp + limit as u64;
+        let mut parts = Vec::new();
+        ledger.history().events(times, limit, &mut |event| {
             if transaction_of(&event.transfer) == Some(transaction) {
                 parts.push(*event);
             }
-        };
-        ledger.history().events(times, MAX_PARTS, &mut show);
+        });
+        parts
+    };
+    // The rest of the batch may have thousands of other transfers, which are costly to read.
+    let parts = read(USUAL_PARTS);
+    if parts.len() < USUAL_PARTS {
+        parts
+    } else {
+        read(MAX_PARTS)
     }
-    parts
+}
+
+/// Returns the events that move the amounts of a dated transaction or standalone transfer, or none if it was not booked.
+pub(super) fn described_events<H: History>(ledger: &Ledger<H>, dated: &Dated) -> Vec<Event> {
+    let standalone = dated.name.parse().ok();
+    let Some(id) = standalone.filter(|id| number_of_transfer(*id) == dated.id) else {
+        return parts(ledger, dated.id);
+    };
+    let mut events = Vec::new();
+    if let Found::Transfer(transfer) = ledger.history().find(id) {
+        let time = transfer.timestamp..=transfer.timestamp;
+        ledger.history().events(time, 1, &mut |event| {
+            events.extend(moves(event).then_some(*event));
+        });
+    }
+    events
 }
 
 /// Returns whether a transaction is booked.

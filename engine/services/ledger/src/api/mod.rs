@@ -5,11 +5,13 @@ mod accounts;
 mod batch;
 mod booking;
 mod changes;
+mod dated;
 mod export;
 mod journal;
 mod limits;
 mod money;
 mod number;
+mod periods;
 mod reports;
 mod reservations;
 mod statement;
@@ -23,9 +25,12 @@ pub use accounts::{
     AccountReply, AccountRequest, Accounts, AccountsReply, AccountsRequest, BalanceRule,
     GetAccount, Open, OpenRequest,
 };
+#[doc(hidden)]
+pub use batch::first_open_day;
 pub use batch::{are_booked, book_all, describe_transfers, open_all};
 pub use booking::is_of_closed_period;
 pub use changes::{ChangeReply, Changes, ChangesReply, ChangesRequest};
+pub(crate) use dated::DatedTotals;
 pub use export::ExportFormat;
 pub use journal::{
     ExportJournal, ExportReply, ExportRequest, Journal, JournalReply, JournalRequest,
@@ -33,10 +38,13 @@ pub use journal::{
 pub use limits::{Limit, LimitRequest};
 pub use money::{Amount, WithCurrency};
 pub use number::{Number, Signed};
+#[doc(hidden)]
+pub use periods::PeriodChecks;
+pub use periods::{Close, CloseReply, CloseRequest};
 pub use reports::{
-    BalanceSheet, BalanceSheetReply, BalanceSheetReport, Close, CloseReply, CloseRequest, Income,
-    IncomeReply, IncomeReport, IncomeRequest, ReportRequest, Section, SectionLine, TrialBalance,
-    TrialBalanceLine, TrialBalanceReply, TrialBalanceReport,
+    BalanceSheet, BalanceSheetReply, BalanceSheetReport, Income, IncomeReply, IncomeReport,
+    IncomeRequest, ReportRequest, Section, SectionLine, TrialBalance, TrialBalanceLine,
+    TrialBalanceReply, TrialBalanceReport,
 };
 pub use reservations::{Reservations, ReservationsReply};
 pub use statement::{Statement, StatementEntry, StatementReply, StatementReport, StatementRequest};
@@ -60,6 +68,7 @@ use holdfast_api::{
 use holdfast_host::Execution;
 use holdfast_ledger::Ledger;
 use holdfast_tables::{Reader, SqlError};
+use periods::{CloseAndWarn, ClosePeriod};
 
 holdfast_api::export_service!(DEFINITION);
 
@@ -81,13 +90,15 @@ const DEFINITION: Service = Service {
         TrialBalanceReport;
         BalanceSheetReport;
         IncomeReport;
-        Close;
+        CloseAndWarn;
+        ClosePeriod;
         ExportJournal;
     ),
     tables: Some(|services, _| {
         services
             .with(crate::journal::Journal)
             .with(crate::journal::Batches)
+            .with(crate::journal::Dates)
             .coupled(&["journal", "journal-batches"])
     }),
     page: Some(include_str!("../console.js")),

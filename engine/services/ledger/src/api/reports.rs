@@ -1,26 +1,18 @@
-//! Accounting reports (trial balance, balance sheet and income statement) and period closing.
+//! Accounting reports: the trial balance, the balance sheet and the income statement.
 
 use super::{
-    AccountName, Number, OF_CHANGES, OF_READS, READS, WRITES,
-    account_name::id,
-    accounts::{balance, unknown},
-    booking::{self, Side, date, number_of, parts, refused_cause, refused_words, shown, sum},
-    day, first_code,
+    Number, OF_READS, READS,
+    accounts::balance,
+    booking::{date, shown},
+    dated::accounts_on,
+    day,
     money::{self, WithCurrency},
-    read,
-    sums::{Sums, sums},
     tables,
 };
-use crate::journal::{
-    Class, Command, DAY, Description, Journal, JournalError, Moved, Named, chart, closed_until,
-    moved, names,
-};
+use crate::journal::{Class, chart, closed_until};
 use holdfast_api::{
-    Answer, Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, operations,
-    table::{Operation, Reply},
+    Answer, Consistency, HandlerResult, Problem, RequestContext, operations, table::Operation,
 };
-use holdfast_ledger::{Transfer, TransferStatus};
-use http::Method;
 use iso_currency::Currency;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -29,71 +21,47 @@ use std::{
     fmt::Write as _,
 };
 
-/// Maximum number of explicitly dated transactions that a report scans.
-const MAX_MOVED: usize = 100_000;
-/// The number of transactions looked up per read.
-const AT_ONCE: usize = 100;
-/// Maximum number of attempts to book a period's closing entry.
-const MAX_ENDINGS: u32 = 100;
-
 /// An account in a report, with its debits and credits up to the report date.
 #[derive(Clone, Debug)]
-struct Line {
-    id: u128,
-    name: String,
-    class: Option<Class>,
-    debits: u128,
-    credits: u128,
+pub(super) struct Line {
+    pub id: u128,
+    pub name: String,
+    pub class: Option<Class>,
+    pub debits: u128,
+    pub credits: u128,
 }
 
 /// The accounts of a ledger at a date.
-struct Books {
-    lines: Vec<Line>,
-    ledger: Option<u32>,
-    closed_until: Option<u32>,
+pub(super) struct Books {
+    pub lines: Vec<Line>,
+    pub ledger: Option<u32>,
+    pub closed_until: Option<u32>,
 }
 
 /// Reads a ledger's accounts as of the end of a day, by accounting date. Includes closing entries only if
 /// `with_endings` is true.
-async fn books(
+pub(super) async fn books(
     asked: &RequestContext<'_>,
     ledger: Option<u32>,
     until: Option<u32>,
     with_endings: bool,
 ) -> Result<Books, Problem> {
-    let end = until.map(|day| (u64::from(day) + 1).saturating_mul(DAY) - 1);
-    let sums = sums(asked, ledger.unwrap_or(0), end).await?;
-    let ledgers: BTreeSet<u32> = sums.accounts.iter().map(|one| one.ledger).collect();
+    let accounts = accounts_on(asked, ledger.unwrap_or(0), until, with_endings).await?;
+    let ledgers: BTreeSet<u32> = accounts.iter().map(|one| one.ledger).collect();
     if ledger.is_none() && ledgers.len() > 1 {
         let why = format!("`ledger` is required because there are several: {ledgers:?}");
         return Err(Problem::bad_request(why));
     }
-    let told = tables(asked, Consistency::Linearizable, move |reader| {
-        let names = chart(reader, usize::MAX >> 1)?;
-        Ok((
-            names,
-            moved(reader, until, MAX_MOVED + 1)?,
-            closed_until(reader)?,
-        ))
+    let metadata = tables(asked, Consistency::Linearizable, move |reader| {
+        Ok((chart(reader, usize::MAX >> 1)?, closed_until(reader)?))
     });
-    let (names, moved, closed_until): (BTreeMap<u128, Named>, Vec<Moved>, _) = told.await?;
-    if moved.len() > MAX_MOVED {
-        let why = format!("more than {MAX_MOVED} transactions have an explicit accounting date");
-        return Err(Problem::new(P::TooLarge, why));
-    }
-    let moves = moves(asked, &sums, until, with_endings, moved).await?;
-    let lines = sums.accounts.iter().map(|account| {
-        let [more, less] = moves.get(&account.id).copied().unwrap_or_default();
-        let sum = |posted: u128, side: usize| {
-            posted.saturating_add(more[side]).saturating_sub(less[side])
-        };
-        Line {
-            id: account.id,
-            name: shown(&names, account.id),
-            class: names.get(&account.id).and_then(|named| named.class),
-            debits: sum(account.debits_posted, 0),
-            credits: sum(account.credits_posted, 1),
-        }
+    let (names, closed_until) = metadata.await?;
+    let lines = accounts.iter().map(|account| Line {
+        id: account.id,
+        name: shown(&names, account.id),
+        class: names.get(&account.id).and_then(|named| named.class),
+        debits: account.debits_posted,
+        credits: account.credits_posted,
     });
     let mut lines: Vec<Line> = lines.collect();
     lines.sort_by(|one, other| (one.class, &one.name).cmp(&(other.class, &other.name)));
@@ -102,49 +70,6 @@ async fn books(
         ledger: ledger.or(ledgers.first().copied()),
         closed_until,
     })
-}
-
-/// Per-account adjustments: the debits and credits to add, and those to subtract.
-type Moves = BTreeMap<u128, [[u128; 2]; 2]>;
-
-/// Sums the transactions whose accounting date and booking time are on opposite sides of the report's cutoff.
-async fn moves(
-    asked: &RequestContext<'_>,
-    sums: &Sums,
-    until: Option<u32>,
-    with_endings: bool,
-    moved: Vec<Moved>,
-) -> Result<Moves, Problem> {
-    let mut moves = Moves::new();
-    for some in moved.chunks(AT_ONCE) {
-        let ids: Vec<u128> = some.iter().map(|one| one.id).collect();
-        let found = read(asked, Consistency::Stale, move |ledger| {
-            let all = ids.iter().map(|id| parts(ledger, *id));
-            all.collect::<Vec<_>>()
-        });
-        for (transaction, events) in some.iter().zip(found.await?) {
-            let is_wanted = until.is_none_or(|until| transaction.day <= until)
-                && (with_endings || !transaction.ends_period);
-            for event in events {
-                let side = match (is_wanted, event.timestamp <= sums.at) {
-                    (true, false) if sums.is_past => 0,
-                    (false, true) => 1,
-                    _ => continue,
-                };
-                let Transfer {
-                    debit_account_id,
-                    credit_account_id,
-                    amount,
-                    ..
-                } = event.transfer;
-                for (account, column) in [(debit_account_id, 0), (credit_account_id, 1)] {
-                    let sum = &mut moves.entry(account).or_default()[side][column];
-                    *sum = sum.saturating_add(amount);
-                }
-            }
-        }
-    }
-    Ok(moves)
 }
 
 /// A request for a report as of a date.
@@ -251,20 +176,6 @@ operations! {
     /// [`IncomeReport`] without the currency.
     Income: IncomeRequest => IncomeReply, at IncomeReport::PATH,
         by |context, request| money::without_currency(income(context, request)), IncomeReport::OPERATION;
-
-    /// Closes the books through a date.
-    Close: CloseRequest => CloseReply, at "/v1/ledger/periods/{date}", by close,
-        Operation::change::<Self>(
-            Method::PUT,
-            "ledgerClose",
-            WRITES,
-            "Permanently close the books through a date; new transactions must have a later date",
-            Reply::json::<CloseReply>("The books are closed."),
-        )
-        .taking(&[])
-        .refusing(OF_CHANGES)
-        .with_body::<Self>("The equity account that receives the net income of the period.")
-        .verb("close", &[]);
 }
 
 async fn trial_balance(
@@ -505,142 +416,4 @@ fn show_income(reply: &WithCurrency<IncomeReply>) -> String {
         rows.extend(reply.others.rows("accounts without a type", currency));
     }
     table(&rows)
-}
-
-/// A request to close the books.
-#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct CloseRequest {
-    /// The last day of the period, such as 2026-12-31.
-    pub date: String,
-    /// The equity account that receives the income and expenses of the period, such as `equity:retained earnings`. If
-    /// omitted, no closing entry is booked.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub into: Option<AccountName>,
-}
-
-/// A closed period.
-#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-pub struct CloseReply {
-    /// The last closed day.
-    #[schemars(extend("format" = "date"))]
-    pub closed_until: String,
-    /// The closing entry. Absent if the income and expense accounts were already closed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub transaction: Option<String>,
-}
-
-async fn close(asked: RequestContext<'_>, request: CloseRequest) -> HandlerResult<CloseReply> {
-    let last = day("date", Some(&request.date))?.expect("it is there");
-    let taker = match &request.into {
-        None => None,
-        Some(name) => {
-            let id = id(&asked, name).await?;
-            let found = read(&asked, Consistency::Linearizable, move |ledger| {
-                ledger.lookup_accounts(&[id])
-            });
-            let found = *found.await?.first().ok_or_else(|| unknown(name))?;
-            let named = tables(&asked, Consistency::Linearizable, move |reader| {
-                names(reader, [id])
-            });
-            let class = named.await?.remove(&id).and_then(|named| named.class);
-            if class != Some(Class::Equity) {
-                let why = format!("`into` must be an equity account, and `{name}` is not");
-                return Err(Problem::bad_request(why));
-            }
-            Some(found)
-        }
-    };
-    let today = asked.backend.host.unix_time().as_nanos() / DAY;
-    if u64::from(last) >= today {
-        return Err(refused_words(&request.date, &JournalError::NotOver));
-    }
-    let closed = tables(&asked, Consistency::Linearizable, closed_until).await?;
-    // The closing entry of a later period already covers this period's income.
-    let taker = taker.filter(|_| closed.is_none_or(|closed| closed <= last));
-    let mut transaction = None;
-    // Book the closing entry first, so that a rejection leaves the books open, and again afterwards for concurrent
-    // bookings.
-    if let Some(taker) = taker {
-        transaction = end_period(&asked, last, taker.id, taker.ledger).await?;
-    }
-    let command = Command::Close { day: last };
-    let closed = asked.propose_part::<Journal>(&command).await?;
-    let closed = closed
-        .outcome
-        .map_err(|rejection| refused_words(&request.date, &rejection))?;
-    if let Some(taker) = taker {
-        let rest = end_period(&asked, last, taker.id, taker.ledger).await?;
-        transaction = rest.or(transaction);
-    }
-    Ok(Answer::from(CloseReply {
-        closed_until: date(closed.unwrap_or(last)),
-        transaction,
-    }))
-}
-
-/// Books a closing entry that moves income and expense balances to an equity account. Returns the id of the last such
-/// entry, if there was anything to move.
-async fn end_period(
-    asked: &RequestContext<'_>,
-    last: u32,
-    taker: u128,
-    ledger: u32,
-) -> Result<Option<String>, Problem> {
-    let mut known = None;
-    for attempt in 1..=MAX_ENDINGS {
-        let Books { lines, .. } = books(asked, Some(ledger), Some(last), true).await?;
-        let [debits, credits] = ending(&lines, taker, ledger);
-        if debits.is_empty() {
-            return Ok(known);
-        }
-        let name = match attempt {
-            1 => format!("{}/{ledger}/end", date(last)),
-            attempt => format!("{}/{ledger}/end/{attempt}", date(last)),
-        };
-        let description = Description {
-            id: number_of(&name),
-            name: name.clone(),
-            day: Some(last),
-            text: format!("Income and expenses until {}", date(last)),
-            notes: BTreeMap::new(),
-            ends_period: true,
-        };
-        let transfers = booking::transfers(description.id, first_code(), &debits, &credits);
-        let transfers = transfers.expect("the account of equity makes both sides equal");
-        match booking::book(asked, description, transfers).await? {
-            Ok(true) => return Ok(Some(name)),
-            // A concurrent request booked it, or it has since been reversed.
-            Ok(false) => known = Some(name),
-            // This id was rejected earlier, or was booked with different balances.
-            Err(cause) if cause.status == TransferStatus::IdAlreadyFailed => {}
-            Err(cause) if cause.status.name().starts_with("exists") => {}
-            Err(cause) => return Err(refused_cause(asked, &name, &cause).await),
-        }
-    }
-    let why = format!(
-        "could not book the closing entry for {} after {MAX_ENDINGS} attempts",
-        date(last)
-    );
-    Err(Problem::new(P::WrongStatus, why))
-}
-
-/// Returns the debits and credits that zero the income and expense accounts. `taker` receives the difference.
-fn ending(lines: &[Line], taker: u128, ledger: u32) -> [Vec<Side>; 2] {
-    let side = |account, amount| Side {
-        account,
-        ledger,
-        amount,
-    };
-    let is_earned = |line: &&Line| matches!(line.class, Some(Class::Income | Class::Expense));
-    let own = || lines.iter().filter(is_earned);
-    let debits = own().map(|line| side(line.id, line.credits.saturating_sub(line.debits)));
-    let credits = own().map(|line| side(line.id, line.debits.saturating_sub(line.credits)));
-    let (mut debits, mut credits): (Vec<_>, Vec<_>) = (debits.collect(), credits.collect());
-    let (debit, credit) = (sum(&debits), sum(&credits));
-    debits.push(side(taker, credit.saturating_sub(debit)));
-    credits.push(side(taker, debit.saturating_sub(credit)));
-    debits.retain(|side| side.amount > 0);
-    credits.retain(|side| side.amount > 0);
-    [debits, credits]
 }

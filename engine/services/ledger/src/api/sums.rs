@@ -15,8 +15,8 @@ pub(super) struct Sums {
     pub accounts: Vec<Account>,
     /// The timestamp of the last transfer that the totals can include.
     pub at: u64,
-    /// Whether there are later transfers.
-    pub is_past: bool,
+    /// The timestamp of the ledger's last transfer.
+    pub newest: u64,
 }
 
 /// Reads the accounts of `ledger` (0 for all ledgers), with their posted totals as of `at`.
@@ -60,7 +60,7 @@ pub(super) async fn sums(
         return Ok(Sums {
             accounts,
             at: newest,
-            is_past: false,
+            newest,
         });
     };
     // Read in chunks, because each read blocks all other use of the ledger.
@@ -75,6 +75,6 @@ pub(super) async fn sums(
     Ok(Sums {
         accounts,
         at,
-        is_past: true,
+        newest,
     })
 }

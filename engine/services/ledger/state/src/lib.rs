@@ -6,11 +6,11 @@
 
 mod batches;
 mod command;
+mod dates;
 mod service;
 
 pub use batches::{Batches, Outcome};
 pub use command::{Class, Command, Description, JournalError};
+pub use dates::{Dated, Dates, dated_after};
 pub use service::Journal;
-pub use service::{
-    DAY, Moved, Named, Naming, chart, closed_until, described, id_of, moved, names, naming,
-};
+pub use service::{DAY, Named, Naming, chart, closed_until, described, id_of, names, naming};

@@ -41,7 +41,7 @@ impl Service for Journal {
 
     fn reset_time(&self, change: &mut Change<'_>) -> Result<Vec<(&'static str, usize)>, SqlError> {
         let now = change.time().as_nanos();
-        // Reports rely on a transaction being described at about the time at which it is booked.
+        // Reports find new transactions by this time, so it must not be ahead of later ones.
         let sql = "UPDATE ledger_transactions SET described_at = ?1 WHERE described_at > ?1";
         let described = change.execute(sql, [now.cast_signed()])?;
         // Only days that are over can be closed.
@@ -246,35 +246,6 @@ pub fn described(
         }
     }
     Ok(known)
-}
-
-/// A transaction whose accounting date may differ from its booking date.
-#[derive(Clone, Copy, Debug)]
-pub struct Moved {
-    pub id: u128,
-    pub day: u32,
-    pub ends_period: bool,
-}
-
-/// Returns up to `limit` transactions: closing entries, and those whose accounting date and booking time may be on
-/// opposite sides of the end of `day`.
-pub fn moved(reader: Reader<'_>, day: Option<u32>, limit: usize) -> Result<Vec<Moved>, SqlError> {
-    // Allow a day of margin on each side for clock skew between the ledger's leader and the tables' leader.
-    let around = |days: i64| day.map(|day| (i64::from(day) + 1 + days).saturating_mul(DAY as i64));
-    reader.all(
-        "SELECT id, day, ends_period FROM ledger_transactions
-         WHERE day IS NOT NULL
-           AND (ends_period = 1 OR day <= ?1 AND described_at >= ?2 OR day > ?1 AND described_at < ?3)
-         LIMIT ?4",
-        params![day, around(-1), around(1), limit as i64],
-        |row| {
-            Ok(Moved {
-                id: u128::from_be_bytes(row.get(0)?),
-                day: row.get(1)?,
-                ends_period: row.get(2)?,
-            })
-        },
-    )
 }
 
 /// Returns the last day of the most recently closed period, if any.

@@ -8,6 +8,7 @@
 mod bookkeeping;
 mod files;
 mod future_backup;
+mod periods;
 mod reset_time;
 
 use holdfast_fixtures::{Engine, free_ports, public, skip};
