@@ -50,6 +50,7 @@ const MARKS: &[&str] = &[
     "credit-refused",
     "entry-under-way",
     "proration-billed",
+    "provider-error-stored",
     "provider-event-repeated",
     "reminder-mailed",
     "subscription-renewed",

@@ -62,6 +62,10 @@ impl User {
             self.world
                 .clock(node, |clock, _| clock.step(days * 86_400 * SECOND as i64));
         }
+        {
+            let offset = &mut self.outside.state().provider.lists.clock_offset;
+            *offset = offset.saturating_add_signed(days * 86_400);
+        }
         let today = self.model.today;
         self.world.log_call(self.world.now(), || {
             format!(

@@ -21,7 +21,7 @@ use holdfast_replica::{
     Consistency,
     tasks::{Next, Schedule, Task, TaskResult},
 };
-use holdfast_tables::{CallError, Reader, SqlError, TablesHandle};
+use holdfast_tables::{CallError, Reader, Service, SqlError, TablesHandle};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -39,7 +39,9 @@ pub(super) fn spawn(host: &Host, tables: &TablesHandle, stripe: Stripe) -> TaskH
         stripe,
         due_at: 0,
     };
-    Schedule::on_leader("invoices-stripe-read", LOOK).spawn(host, tables.replica(), task)
+    Schedule::on_leader("invoices-stripe-read", LOOK)
+        .woken_by(tables.changed_for(StripeAccount::SCHEMA.name), LOOK / 4)
+        .spawn(host, tables.replica(), task)
 }
 
 /// Proposes an action, and returns its rejection, if any.
@@ -179,7 +181,7 @@ impl ReadBack {
             self.propose(Action::Read { since: None }).await?;
         } else if progress.requested == progress.served && self.host.now().as_nanos() < self.due_at
         {
-            return Ok(Next::Within(LOOK / 4));
+            return Ok(Next::Idle);
         }
 
         let now = self.host.unix_time().as_nanos();

@@ -200,13 +200,13 @@ impl Stripe {
         Ok(dates::created(&transaction).or(dates::created(&charge).filter(|_| is_card)))
     }
 
-    /// Reads the object that a reference names. Returns null if there is none, or if the API key may not read it.
+    /// Reads the object that a reference names. Returns null if there is none, or if Stripe refuses to show it.
     async fn expand(&self, collection: &str, reference: &Value) -> Result<Value, ApiError> {
         let Some(id) = reference.as_str() else {
             return Ok(reference.clone());
         };
         match self.find(collection, id).await {
-            Err(ApiError::Forbidden(_)) => Ok(Value::Null),
+            Err(ApiError::Forbidden(_) | ApiError::Rejected(_)) => Ok(Value::Null),
             found => found,
         }
     }

@@ -1,8 +1,8 @@
 //! Text, HTML and letters.
 
 use crate::samples::{self, awkward, basis, credit_note, invoice, item, receipt};
-use holdfast_invoice::{Basis, Category, Language};
-use holdfast_paper::{Occasion, exemption_words, html, letter, text};
+use holdfast_invoice::{Basis, Category, Collection, Language, Supplement};
+use holdfast_paper::{Occasion, exemption_words, html, letter, letter_with, text};
 use insta::assert_snapshot;
 use unicode_width::UnicodeWidthStr;
 
@@ -42,6 +42,27 @@ fn subjects_and_messages() {
         }
     }
     assert_snapshot!(all);
+}
+
+#[test]
+fn no_letter_about_a_charged_invoice_asks_for_a_transfer() {
+    let mut supplement = Supplement::default();
+    supplement.collection = Collection::Automatic;
+    let reminder = Occasion::Reminder { level: 2, open: 1 };
+    for (language, warning, request) in [
+        (Language::En, "Do not transfer", "Please pay"),
+        (Language::De, "nicht überweisen", "Bitte begleichen"),
+        (Language::Fr, "pas faire de virement", "Merci de procéder"),
+    ] {
+        for occasion in [Occasion::Issued, Occasion::Copy { open: 1 }, reminder] {
+            let letter = letter_with(&invoice(language), &supplement, occasion);
+            for body in [letter.text, letter.html] {
+                let body = Vec::from_iter(body.split_whitespace()).join(" ");
+                assert!(body.contains(warning), "{body}");
+                assert!(!body.contains(request) && !body.contains("IBAN"), "{body}");
+            }
+        }
+    }
 }
 
 #[test]
