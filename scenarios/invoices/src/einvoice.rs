@@ -25,6 +25,8 @@ pub struct Supplement<'a> {
     pub tax_in_euros: Option<String>,
     /// The Peppol participant ids of the seller and the buyer.
     pub participant_ids: [Option<&'a str>; 2],
+    /// Whether Stripe is collecting the invoice, or has paid it.
+    pub is_charged: bool,
 }
 
 /// Checks that an e-invoice has exactly the terms of a document, and that the engine reads them back.
@@ -548,7 +550,10 @@ impl Terms<'_> {
         self.group(
             ["PaymentMeans", "SpecifiedTradeSettlementPaymentMeans"],
             |it| {
-                // UNTDID 4461: 1 is unspecified, 30 a transfer and 58 a SEPA transfer.
+                // UNTDID 4461: 1 is unspecified, 30 a transfer, 58 a SEPA transfer and 68 an online payment service.
+                if it.supplement.is_charged {
+                    return it.text(["PaymentMeansCode", "TypeCode"], "68");
+                }
                 if payment["iban"].is_null() {
                     let in_cii = if it.supplement.format == "cii" {
                         ""

@@ -6,7 +6,7 @@ use crate::{
     check::{Check, agree, compare, ensure},
     einvoice,
     model::{
-        Rejection,
+        Invoice, Rejection,
         amounts::{decimal, decimals},
         conflict, text,
     },
@@ -17,6 +17,19 @@ use serde_json::Value;
 
 /// The formats of e-invoices that follow a profile of EN 16931.
 pub const PROFILES: [&str; 3] = ["xrechnung", "xrechnung-cii", "peppol"];
+
+/// Returns whether an e-invoice must name a charge instead of an account to pay into.
+fn is_charged(invoice: &Invoice, file: &str) -> bool {
+    // A pending charge may already have been declined, so either is right.
+    if invoice.charge.is_some() {
+        return file.contains("Code>68<");
+    }
+    let mut ids = invoice
+        .payments
+        .iter()
+        .filter_map(|payment| payment.id.as_ref());
+    invoice.open() == 0 && ids.any(|id| id.starts_with("stripe:"))
+}
 
 impl User {
     pub(super) async fn use_file(&mut self, draws: &mut Draws) -> Check {
@@ -101,6 +114,7 @@ impl User {
                 self.model.buyer_id(document),
             ]
             .map(Value::as_str),
+            is_charged: is_charged(&self.model.invoices[index], file),
         };
         // The profiles tolerate less rounding than whole units, so such amounts are stated in other terms.
         if decimals == 2 || !PROFILES.contains(&format) {
