@@ -142,7 +142,9 @@ impl Answer {
         tag: &'static str,
     ) -> Answer {
         let (fields, types) = returned.header;
-        let query = Query::of(Table::in_memory("", fields, returned.batches));
+        let subtypes = types.iter().map(|ty| ty.subtype).collect();
+        let table = Table::in_memory("", fields, returned.batches);
+        let query = Query::of(table.with_subtypes(subtypes));
         Answer {
             types,
             tag,

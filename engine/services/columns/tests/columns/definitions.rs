@@ -175,6 +175,11 @@ fn numeric_without_a_precision_neither_adds_nor_drops_digits() {
         ALTER TABLE prices ADD fee numeric DEFAULT 1.0
         SELECT price, price * rate + fee FROM prices ORDER BY price DESC => 3,1.30;2.000,1.20000;1.50,1.1500
         SELECT price, price::numeric(38,9), trim_scale(price) FROM prices WHERE price = 1.5 => 1.50,1.500000000,1.5
+        UPDATE prices SET rate = rate + 0.100 WHERE price = 3 RETURNING rate => 0.200
+        CREATE TEMPORARY TABLE copied AS SELECT * FROM prices
+        SELECT price FROM copied ORDER BY 1 LIMIT 1 => 1.50
+        CREATE MATERIALIZED VIEW doubled AS SELECT 2 * price AS twice FROM prices
+        SELECT twice FROM doubled ORDER BY 1 => 3.00;4.000;6
         CREATE TABLE totals AS SELECT sum(price) AS total, min(price) AS low FROM prices
         SELECT * FROM totals => 6.500,1.50
         UPDATE t SET n = n / 3 !! decimal places
