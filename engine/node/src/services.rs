@@ -79,6 +79,7 @@ fn in_tables(planted: &Planted) -> Services {
             "invoices-upgrade",
             "bank",
             "payouts",
+            "payouts-upgrade",
         ])
 }
 

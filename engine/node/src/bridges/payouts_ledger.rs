@@ -11,10 +11,10 @@ use holdfast_ledger_service::{
     Change, LedgerConfig, LedgerHandle,
     api::{
         AccountName, AccountRequest, BalanceRule, GetAccount, Number, Open, OpenRequest,
-        account_ids, describe_transfers,
+        account_ids, describe_dated_transfers, describe_transfers,
     },
 };
-use holdfast_money::Currency;
+use holdfast_money::{Currency, Date};
 use holdfast_payouts::{Books, Movement, PayoutsSection, Phase, ReservationState};
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -163,6 +163,19 @@ impl Books for Ledger {
 
     fn describe(&self, descriptions: Vec<(u128, String)>) -> BoxFuture<'_, Result<(), Problem>> {
         Box::pin(async move { describe_transfers(&self.context::<Open>(), descriptions).await })
+    }
+
+    fn describe_dated(
+        &self,
+        descriptions: Vec<(u128, String, Date)>,
+    ) -> BoxFuture<'_, Result<(), Problem>> {
+        // The ledger supports no dates before 1970.
+        let with_day =
+            |(id, text, date): (u128, String, Date)| (id, text, u32::try_from(date.number()).ok());
+        let descriptions = descriptions.into_iter().map(with_day).collect();
+        Box::pin(
+            async move { describe_dated_transfers(&self.context::<Open>(), descriptions).await },
+        )
     }
 
     fn has(&self, id: u128) -> BoxFuture<'_, Result<bool, Problem>> {

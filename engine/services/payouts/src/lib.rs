@@ -32,5 +32,5 @@ pub use section::{DropSection, PayoutsSection};
 pub use worker::{Books, Movement, Outside, Phase, ReservationState, Worker, WorkerFailures};
 
 use holdfast_payouts_state::{
-    apply, check, command, course, fact, formats, ids, mutant, plan, rails, store, view,
+    apply, check, command, course, fact, formats, ids, mutant, plan, rails, store, upgrade, view,
 };

@@ -19,6 +19,11 @@ fn money_leaves_only_after_the_check() {
 }
 
 #[test]
+fn entries_have_the_dates_of_the_bank() {
+    SCRIPTS.run("dates.Dates", &[], &[], None);
+}
+
+#[test]
 fn files_pass_the_checkers_and_the_given_days_have_their_outcome() {
     if let Some(data) = public("nacha").and(public("iso20022")) {
         SCRIPTS.run(

@@ -243,19 +243,47 @@ pub fn describe_transfers<'a>(
     context: &'a RequestContext<'_>,
     descriptions: Vec<(u128, String)>,
 ) -> BoxFuture<'a, Result<(), Problem>> {
+    let undated = descriptions.into_iter().map(|(id, text)| (id, text, None));
+    describe_dated_transfers(context, undated.collect())
+}
+
+/// Like [`describe_transfers`], with each transfer's accounting date in days since 1970. A date in a closed period is
+/// replaced by the first day after that period. A transfer that posts a reservation may have a description of its own.
+#[doc(hidden)]
+pub fn describe_dated_transfers<'a>(
+    context: &'a RequestContext<'_>,
+    descriptions: Vec<(u128, String, Option<u32>)>,
+) -> BoxFuture<'a, Result<(), Problem>> {
     Box::pin(async move {
-        let commands = descriptions.into_iter().map(|(id, text)| {
-            Command::Describe(Description {
-                id: number_of_transfer(id),
-                name: id.to_string(),
-                day: None,
-                text,
-                notes: BTreeMap::new(),
-                ends_period: false,
-            })
-        });
-        // Without a date, a description is rejected only if the transfer has another one.
-        propose_all(context, commands.collect()).await.map(drop)
+        let description = |(id, text, day): (u128, String, Option<u32>)| Description {
+            id: number_of_transfer(id),
+            name: id.to_string(),
+            day,
+            text,
+            notes: BTreeMap::new(),
+            ends_period: false,
+        };
+        let mut remaining: Vec<Description> = descriptions.into_iter().map(description).collect();
+
+        // Another period may be closed between two rounds.
+        while !remaining.is_empty() {
+            let commands = remaining.iter().cloned().map(Command::Describe).collect();
+            let outcomes = propose_all(context, commands).await?;
+            let postponed = |(description, outcome): (Description, Outcome)| match outcome {
+                Err(JournalError::Closed(last)) => Some(Description {
+                    day: Some(last + 1),
+                    ..description
+                }),
+                // The only other rejection is that the transfer already has a description.
+                _ => None,
+            };
+            remaining = remaining
+                .into_iter()
+                .zip(outcomes)
+                .filter_map(postponed)
+                .collect();
+        }
+        Ok(())
     })
 }
 

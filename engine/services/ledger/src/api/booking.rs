@@ -25,12 +25,13 @@ pub(super) fn number_of_transfer(transfer: u128) -> u128 {
     xxh3_128(&[&b"transfer "[..], &transfer.to_le_bytes()].concat()).max(1)
 }
 
-/// Returns the number under which a transfer's description is stored, if it has one.
-fn description_of(transfer: &Transfer) -> u128 {
-    transaction_of(transfer).unwrap_or_else(|| match transfer.pending_id {
-        0 => number_of_transfer(transfer.id),
-        reservation => number_of_transfer(reservation),
-    })
+/// Returns the numbers under which a transfer's description may be stored, in order of precedence: that of its
+/// transaction, or else its own and then that of the reservation which it posts or voids.
+fn description_numbers(transfer: &Transfer) -> impl Iterator<Item = u128> + use<> {
+    let transaction = transaction_of(transfer);
+    let first = transaction.unwrap_or_else(|| number_of_transfer(transfer.id));
+    let has_reservation = transaction.is_none() && transfer.pending_id != 0;
+    std::iter::once(first).chain(has_reservation.then(|| number_of_transfer(transfer.pending_id)))
 }
 
 /// Derives a transfer's id from its index in the transaction.
@@ -356,7 +357,7 @@ impl Words {
         let accounts = transfers().flat_map(|one| [one.debit_account_id, one.credit_account_id]);
         let accounts: BTreeSet<u128> = accounts.collect();
         let transactions: BTreeSet<u128> = transfers()
-            .map(|transfer| description_of(&transfer))
+            .flat_map(|transfer| description_numbers(&transfer))
             .collect();
         let execution = Execution::for_lookups(accounts.len() + transactions.len());
         asked
@@ -380,9 +381,9 @@ impl Words {
         self.transactions.get(&transaction_of(transfer)?)
     }
 
-    /// Returns the description of a transfer: that of its transaction, its reservation, or its own.
+    /// Returns the description of a transfer: that of its transaction, its own, or that of its reservation.
     pub fn description(&self, transfer: &Transfer) -> Option<&Description> {
-        self.transactions.get(&description_of(transfer))
+        description_numbers(transfer).find_map(|number| self.transactions.get(&number))
     }
 
     /// Returns the balance of one of an event's accounts right after the event.

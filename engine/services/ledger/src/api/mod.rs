@@ -23,7 +23,7 @@ pub use accounts::{
     AccountReply, AccountRequest, Accounts, AccountsReply, AccountsRequest, BalanceRule,
     GetAccount, Open, OpenRequest,
 };
-pub use batch::{are_booked, book_all, describe_transfers, open_all};
+pub use batch::{are_booked, book_all, describe_dated_transfers, describe_transfers, open_all};
 pub use booking::is_of_closed_period;
 pub use changes::{ChangeReply, Changes, ChangesReply, ChangesRequest};
 pub use export::ExportFormat;

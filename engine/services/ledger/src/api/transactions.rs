@@ -311,7 +311,9 @@ impl TransactionReply {
         let debits = debits.map(|(posting, debit)| PostingReply { debit, ..posting });
         let credits = credits.map(|(posting, credit)| PostingReply { credit, ..posting });
         let told = words.transaction(&first.transfer);
-        let told_day = told.and_then(|told| told.day);
+        let told_day = words
+            .description(&first.transfer)
+            .and_then(|description| description.day);
         TransactionReply {
             id: told.map_or_else(|| first.transfer.id.to_string(), |told| told.name.clone()),
             date: date(told_day.unwrap_or((first.timestamp / DAY) as u32)),

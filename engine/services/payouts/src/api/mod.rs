@@ -32,6 +32,7 @@ pub use transfer::{ANSWER_PATH, FILES_PATH, IMPORT_PATH};
 
 use crate::{
     Books, CheckMutant, Outside, Payouts, command::Applied, mutant::Unchecked, proposer::Proposer,
+    upgrade::Upgrade,
 };
 use holdfast_api::{
     Backend, Consistency, Parts, Problem, ProblemKind as P, RequestContext, Scope, Typed,
@@ -57,6 +58,7 @@ const DEFINITION: Service = Service {
         let payouts = Payouts {
             mutant: planted.get(),
         };
+        let services = services.with(Upgrade);
         if planted!(planted.get(), CheckMutant::Disabled) {
             return services.with(Unchecked(payouts));
         }

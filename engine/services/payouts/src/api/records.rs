@@ -63,9 +63,10 @@ async fn put<R: Record>(
     check_id(record.id())
         .and_then(|()| record.tidy())
         .map_err(Problem::bad_request)?;
-    // Configuration precedes the first payout, so a new cluster never runs without the checks.
+    // Configuration precedes the first payout, so a new cluster never runs with older rules.
     if R::KIND != Recipient::KIND {
         crate::worker::enable_checks(asked.backend).await?;
+        crate::worker::upgrade(asked.backend).await?;
     }
 
     let id = record.id().to_owned();

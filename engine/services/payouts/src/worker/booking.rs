@@ -10,6 +10,7 @@ use crate::{
 };
 use holdfast_api::{Consistency, Problem};
 use holdfast_host::BoxFuture;
+use holdfast_money::Date;
 use holdfast_replica::tasks::{Task, TaskResult};
 use holdfast_tables::{Reader, SqlError};
 use std::collections::BTreeSet;
@@ -52,19 +53,15 @@ impl Booking<'_> {
         if !self.is_reviewed {
             self.review().await?;
         }
-        let (after, entries, descriptions) =
-            read(&self.context.backend, Consistency::Stale, |tables| {
-                let after = Course::read(tables)?.booked;
-                let entries = store::entries(tables, after, AT_ONCE)?;
-                let mut descriptions = Vec::new();
-                for entry in entries.iter().filter(|entry| !entry.is_refused) {
-                    let text = describe(tables, entry)?;
-                    descriptions
-                        .extend(text.map(|text| (entry.step.transfer(&entry.subject), text)));
-                }
-                Ok((after, entries, descriptions))
-            })
-            .await?;
+        let batch = read(&self.context.backend, Consistency::Stale, |tables| {
+            Ok(Batch::read(tables)?)
+        });
+        let Batch {
+            after,
+            entries,
+            undated,
+            dated,
+        } = batch.await?;
         let Some(through) = entries.last().map(|entry| entry.sequence) else {
             return Ok(false);
         };
@@ -86,7 +83,9 @@ impl Booking<'_> {
                 }
             }
         }
-        self.books.describe(descriptions).await?;
+        // Reports rely on a transfer's date being stored before the transfer.
+        self.books.describe(undated).await?;
+        self.books.describe_dated(dated).await?;
         let statuses = self.books.book(&movements).await?;
         let refused = sequences
             .into_iter()
@@ -129,6 +128,51 @@ impl Booking<'_> {
     }
 }
 
+/// The next entries to book, with their descriptions by transfer id.
+struct Batch {
+    after: i64,
+    entries: Vec<Entry>,
+    undated: Vec<(u128, String)>,
+    dated: Vec<(u128, String, Date)>,
+}
+
+impl Batch {
+    fn read(tables: Reader<'_>) -> Result<Batch, SqlError> {
+        let after = Course::read(tables)?.booked;
+        let mut entries = store::entries(tables, after, AT_ONCE)?;
+        // The two corrections of a date share their subject. They must be in one request, or the source could spend
+        // the amount in between.
+        if let [.., previous, last] = &entries[..]
+            && entries.len() as i64 == AT_ONCE
+            && previous.subject != last.subject
+        {
+            entries.pop();
+        }
+
+        let mut undated = Vec::new();
+        let mut dated = Vec::new();
+        for entry in entries.iter().filter(|entry| !entry.is_refused) {
+            let date = entry.date(tables)?;
+            // The ledger shows a reservation's description for an undated transfer that posts it.
+            if entry.step == Step::Post && date.is_none() {
+                continue;
+            }
+            let id = entry.step.transfer(&entry.subject);
+            match (describe(tables, entry)?, date) {
+                (Some(text), Some(date)) => dated.push((id, text, date)),
+                (Some(text), None) => undated.push((id, text)),
+                (None, _) => {}
+            }
+        }
+        Ok(Batch {
+            after,
+            entries,
+            undated,
+            dated,
+        })
+    }
+}
+
 fn movement(entry: Entry) -> Movement {
     let reservation = || Step::Reserve.transfer(&entry.subject);
     Movement {
@@ -152,14 +196,16 @@ fn describe(tables: Reader<'_>, entry: &Entry) -> Result<Option<String>, SqlErro
         return Ok(None);
     };
     let purpose = match entry.step {
-        Step::Reserve => "Payout",
+        Step::Reserve | Step::Post => "Payout",
         Step::Fee => "Fee for payout",
         Step::FeeBack => "Refund of the fee for payout",
         Step::Return => "Return of payout",
         Step::Withdrawal => "Withdrawal of payout",
         Step::Late => "Late debit of payout",
-        // The ledger shows a reservation's description for the transfer that posts or voids it.
-        Step::Post | Step::Void => return Ok(None),
+        Step::Unbook => "Date correction (reversal) for payout",
+        Step::Rebook => "Date correction for payout",
+        // The ledger shows a reservation's description for the transfer that voids it.
+        Step::Void => return Ok(None),
         Step::Line | Step::Assignment | Step::Charge | Step::Opening => return Ok(None),
     };
 

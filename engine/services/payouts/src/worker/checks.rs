@@ -6,6 +6,7 @@ use crate::{
     course::Course,
     proposer::{Proposer, read},
     store::{self, Attempt, Step, select_attempts},
+    upgrade::Upgrade,
 };
 use holdfast_api::{Backend, Consistency, Problem};
 use holdfast_host::BoxFuture;
@@ -36,7 +37,21 @@ pub(crate) async fn enable_checks(backend: &Backend) -> Result<bool, Problem> {
     Ok(true)
 }
 
-/// Enables the checks in a cluster that made payouts with an older version.
+/// Enables the rules of data version 30 once every member can apply them. Returns true if they are enabled.
+pub(crate) async fn upgrade(backend: &Backend) -> Result<bool, Problem> {
+    let course = backend.read_tables(Consistency::Stale, Course::read);
+    if course.await?.is_upgraded {
+        return Ok(true);
+    }
+
+    match backend.tables.propose::<Upgrade>(None, &()).await {
+        Ok(proposed) => Ok(proposed.outcome.map(|()| true)?),
+        Err(CallError::NotUpgraded) => Ok(false),
+        Err(error) => Err(backend.not_carried_out(error)),
+    }
+}
+
+/// Enables the checks and the newer rules in a cluster that made payouts with an older version.
 pub(super) async fn run(context: WorkerContext) {
     let backend = &context.backend;
     Schedule::on_leader("payouts-checks", RETRY_INTERVAL)
@@ -56,7 +71,11 @@ impl Task for Enable<'_> {
             if !enable_checks(self.0).await? {
                 return Err(NOT_UPGRADED.into());
             }
-            Ok(Next::OnWakeup)
+            Ok(if upgrade(self.0).await? {
+                Next::OnWakeup
+            } else {
+                Next::Idle
+            })
         })
     }
 }

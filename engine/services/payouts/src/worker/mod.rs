@@ -11,7 +11,7 @@ mod handover;
 mod hooks;
 mod inbox;
 
-pub(crate) use checks::{enable_checks, unreserved_in_file};
+pub(crate) use checks::{enable_checks, unreserved_in_file, upgrade};
 pub(crate) use dispatch::cut;
 
 use crate::{
@@ -23,7 +23,7 @@ use crate::{
 use holdfast_api::{Backend, Consistency, Problem};
 use holdfast_host::{BoxFuture, TaskHandle};
 use holdfast_http::{Addresses, Client, ClientConfig, tls::Roots};
-use holdfast_money::Currency;
+use holdfast_money::{Currency, Date};
 use holdfast_replica::tasks::{Next, Schedule, Task, TaskError, TaskResult};
 use std::{
     collections::BTreeMap,
@@ -72,6 +72,20 @@ pub trait Books: Send + Sync + 'static {
     /// Records the descriptions of transfers, by transfer id. A transfer keeps its first description.
     fn describe(&self, _descriptions: Vec<(u128, String)>) -> BoxFuture<'_, Result<(), Problem>> {
         Box::pin(std::future::ready(Ok(())))
+    }
+
+    /// Like [`describe`](Books::describe), with an accounting date for each transfer. A date in a closed period is
+    /// replaced by the first day after that period. The default implementation ignores the dates.
+    fn describe_dated(
+        &self,
+        descriptions: Vec<(u128, String, Date)>,
+    ) -> BoxFuture<'_, Result<(), Problem>> {
+        self.describe(
+            descriptions
+                .into_iter()
+                .map(|(id, text, _)| (id, text))
+                .collect(),
+        )
     }
 }
 

@@ -36,6 +36,9 @@ pub struct Course {
     /// Whether commands run the [check](crate::check). Set once every member supports it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_checks: bool,
+    /// Whether the rules of data version 30 apply. Set by the [upgrade](crate::upgrade).
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_upgraded: bool,
 }
 
 impl Course {

@@ -67,6 +67,9 @@ pub struct About {
     /// The returned amount.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub returned: Option<(i64, Currency)>,
+    /// The settlement date of a return.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub returned_on: Option<Date>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

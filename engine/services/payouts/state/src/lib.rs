@@ -23,6 +23,7 @@ pub mod plan;
 pub mod rails;
 pub mod store;
 pub mod types;
+pub mod upgrade;
 pub mod view;
 
 use apply::Payouts;

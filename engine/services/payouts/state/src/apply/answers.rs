@@ -1,6 +1,6 @@
 //! Applies facts from bank responses to the attempts that they refer to.
 
-use super::{ApplyContext, matching::max_charges};
+use super::{ApplyContext, dates::BankDay, matching::max_charges};
 use crate::{
     Mutant,
     command::{Applied, Done},
@@ -72,8 +72,20 @@ impl ApplyContext<'_, '_> {
         {
             return self.take_partial_return(attempt, amount, currency);
         }
+        // Money comes back neither before it has left nor after the report.
+        let day = match about.returned_on {
+            Some(date) => {
+                let earliest = self.expected_day(&attempt)?;
+                Some(BankDay::Credit(
+                    date.number().max(earliest).min(self.today()),
+                ))
+            }
+            None => None,
+        };
         Ok(match fact {
-            Fact::Attempt { news, .. } => self.hear(attempt, &news)?.into(),
+            Fact::Attempt { news, .. } => self
+                .dated(day, |context| context.hear(attempt, &news))?
+                .into(),
             Fact::Corrected {
                 corrected, other, ..
             } => self.correct(attempt, corrected, other)?.into(),

@@ -9,7 +9,7 @@ use crate::{
 use holdfast_money::Currency;
 use holdfast_tables::{SqlError, params};
 
-const INSERT: &str = "INSERT INTO payouts_entries (time, subject, step, debit, credit, amount, currency, attempt) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)";
+pub(super) const INSERT: &str = "INSERT INTO payouts_entries (time, subject, step, debit, credit, amount, currency, attempt) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)";
 
 impl ApplyContext<'_, '_> {
     /// Writes the entry for a step of an attempt.
@@ -31,7 +31,7 @@ impl ApplyContext<'_, '_> {
             _ => (source, transit.as_str(), attempt.amount + attempt.fee),
         };
         if amount > 0 {
-            self.change.execute(
+            let sequence = self.change.insert(
                 INSERT,
                 params![
                     self.now,
@@ -44,6 +44,7 @@ impl ApplyContext<'_, '_> {
                     attempt.id
                 ],
             )?;
+            self.date_entry(attempt, step, sequence)?;
         }
         Ok(())
     }

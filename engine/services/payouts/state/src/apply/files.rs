@@ -406,8 +406,12 @@ impl ApplyContext<'_, '_> {
         let reason = Reason::words(format!("its file was withdrawn by {}", self.actor));
         for mut it in attempts.into_iter().filter(|it| !it.status.is_unpaid()) {
             if it.status == Status::Settled {
-                self.book(&it, Step::Withdrawal)?;
-                self.book(&it, Step::FeeBack)?;
+                self.dated(self.cancellation_day(&it)?, |context| {
+                    context.book(&it, Step::Withdrawal)?;
+                    context.book(&it, Step::FeeBack)
+                })?;
+                // If the bank pays after all, the statement dates only that payment.
+                self.freeze_dates(&it)?;
                 it.unmark(Mark::Posted);
                 self.give_up(&mut it, Status::Failed, Some(reason.clone()))?;
             } else {

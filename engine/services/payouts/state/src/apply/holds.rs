@@ -212,7 +212,13 @@ impl ApplyContext<'_, '_> {
             return self.save(&mut attempt).map(|()| true);
         }
 
+        let day = if outcome == Outcome::Failed && !attempt.is(Mark::Debited) {
+            self.cancellation_day(&attempt)?
+        } else {
+            None
+        };
         let cause = Cause::Other;
-        self.hear(attempt, &News::Returned(Refused { reason, cause }))
+        let news = News::Returned(Refused { reason, cause });
+        self.dated(day, |context| context.hear(attempt, &news))
     }
 }

@@ -49,6 +49,7 @@ pub(super) fn assert_step(attempt: &Attempt, step: Step) {
         Step::Return | Step::FeeBack | Step::Withdrawal => status == Status::Settled,
         Step::Late => status.is_unpaid(),
         Step::Line | Step::Assignment | Step::Charge | Step::Opening => false,
+        Step::Unbook | Step::Rebook => false,
     };
     assert!(
         is_allowed,

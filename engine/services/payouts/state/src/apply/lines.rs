@@ -6,6 +6,7 @@
 use super::{
     ApplyContext,
     answers::Effect,
+    dates::BankDay,
     invariants,
     matching::{Match, fit},
 };
@@ -238,10 +239,21 @@ impl ApplyContext<'_, '_> {
                 Mark::Credited,
             ),
         };
+        let day = if line.amount < 0 {
+            BankDay::Debit(line.date.number())
+        } else {
+            BankDay::Credit(line.date.number())
+        };
+        let mark = (!line.is_notification).then_some(mark);
         let mut is_new = false;
         for attempt in attempts {
-            is_new |=
-                self.hear_and_mark(attempt, &news, (!line.is_notification).then_some(mark))?;
+            // Only a statement is booked on the bank account, so only its date is final.
+            if !line.is_notification {
+                self.correct_dates(&attempt, day)?;
+            }
+            is_new |= self.dated(Some(day), |context| {
+                context.hear_and_mark(attempt, &news, mark)
+            })?;
         }
         Ok(is_new)
     }

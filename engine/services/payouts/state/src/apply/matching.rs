@@ -9,6 +9,7 @@ use crate::{
 use holdfast_money::Currency;
 use holdfast_tables::SqlError;
 use std::{
+    cell::Cell,
     collections::{BTreeMap, BTreeSet},
     ops::RangeInclusive,
 };
@@ -26,6 +27,8 @@ pub(super) struct Memo {
     pub used: BTreeSet<String>,
     pub accounts: Option<Vec<Account>>,
     pub statements: BTreeMap<String, Statements>,
+    /// The row id of a file, and the day on which the bank was to pay it.
+    pub expected_day: Cell<Option<(i64, i64)>>,
     /// The latest files awaiting their debit, and the totals that a bank may book for each.
     files: Option<Vec<FileRow>>,
     sums: BTreeMap<i64, Vec<i64>>,

@@ -3,6 +3,7 @@
 mod answers;
 mod bank;
 mod booking;
+mod dates;
 mod files;
 mod holds;
 mod invariants;
@@ -85,6 +86,16 @@ impl Service for Payouts {
     }
 }
 
+/// Enables the rules of data version 30.
+pub(crate) fn upgrade(change: &mut Change<'_>) -> Result<(), SqlError> {
+    let now = (change.time().as_nanos() / 1_000_000_000).cast_signed();
+    let mut context = ApplyContext::new(change, now, String::new(), Timetable::default(), None)?;
+    if std::mem::replace(&mut context.course.is_upgraded, true) {
+        return Ok(());
+    }
+    context.course.write(context.change)
+}
+
 /// The state for applying one command.
 struct ApplyContext<'a, 'b> {
     change: &'a mut Change<'b>,
@@ -96,6 +107,8 @@ struct ApplyContext<'a, 'b> {
     planner: Planner<'b>,
     course: Course,
     findings: usize,
+    /// The date in the bank report that is being applied.
+    bank_day: Option<dates::BankDay>,
     memo: matching::Memo,
     mutant: Option<Mutant>,
 }
@@ -116,6 +129,7 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
                 .filter(|_| course.is_clock_suspect(clock))
                 .unwrap_or(clock),
             findings: 0,
+            bank_day: None,
             memo: matching::Memo::default(),
             change,
             clock,

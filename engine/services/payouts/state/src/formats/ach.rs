@@ -6,6 +6,7 @@ use crate::{
     ids,
     types::{Payee, Reason, Scheme},
 };
+use holdfast_money::Date;
 use holdfast_nacha::{self as nacha, Class, Credit, Notice, NoticeKind, Order};
 
 pub(super) fn write(Draft { file, items, .. }: Draft) -> Result<Vec<u8>, String> {
@@ -69,10 +70,32 @@ pub(super) fn read(bytes: &[u8]) -> Result<Heard, String> {
             .notices()
             .into_iter()
             .filter(|notice| !is_offset(notice))
-            .map(fact)
+            .map(|notice| {
+                let settled = settlement_date(&file, notice.line);
+                fact(notice, settled)
+            })
             .collect(),
         faults: file.faults.iter().map(ToString::to_string).collect(),
     })
+}
+
+/// Returns the settlement date of the batch that contains a line, if the ACH operator has filled it in.
+fn settlement_date(file: &nacha::File, line: usize) -> Option<Date> {
+    let index = file
+        .batches
+        .partition_point(|batch| batch.header.line() < line);
+    let header = &file.batches[index.checked_sub(1)?].header;
+    let day_of_year = header
+        .number("settlement_date")
+        .filter(|day| (1..=366).contains(day))?;
+
+    // The field has no year, so it means the closest such day.
+    let created = file.header.date("file_creation_date")?;
+    let (year, ..) = created.parts();
+    let years = year - 1..=year + 1;
+    let dates =
+        years.filter_map(|year| Some(Date::new(year, 1, 1)?.plus(day_of_year.cast_signed() - 1)));
+    dates.min_by_key(|date| (date.number() - created.number()).abs())
 }
 
 fn fact(
@@ -86,6 +109,7 @@ fn fact(
         kind,
         ..
     }: Notice,
+    settled: Option<Date>,
 ) -> Fact {
     let about = |amount| About {
         ach: Some(AchEntry { trace, id, account }),
@@ -118,7 +142,10 @@ fn fact(
                 text: text.trim_end().to_owned(),
             };
             Fact::Attempt {
-                about: about(Some(amount)),
+                about: About {
+                    returned_on: settled,
+                    ..about(Some(amount))
+                },
                 news: News::Returned(Refused { reason, cause }),
             }
         }

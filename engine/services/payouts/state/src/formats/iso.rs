@@ -240,6 +240,7 @@ fn returned(it: iso::Return) -> Fact {
     let (back, original) = (it.returned, it.original);
     let about = About {
         returned: Some((back.amount, back.currency)),
+        returned_on: it.date,
         ..about(it.refs, original.as_ref().map(|money| money.amount))
     };
     match original {

@@ -1,7 +1,7 @@
 //! Ledger transfers and ledger accounts.
 
-use crate::ids;
-use holdfast_money::Currency;
+use crate::{ids, types::day};
+use holdfast_money::{Currency, Date};
 use holdfast_tables::{Reader, Row, SqlError, params};
 
 /// An account that the service opens in the ledger.
@@ -72,10 +72,14 @@ pub enum Step {
     /// The bank deducted charges from a line.
     Charge = 10,
     Opening = 11,
+    /// Reverses an entry on its date, because a statement shows another date.
+    Unbook = 12,
+    /// Repeats that entry on the statement's date.
+    Rebook = 13,
 }
 
 impl Step {
-    const ALL: [(Step, &str); 12] = [
+    const ALL: [(Step, &str); 14] = [
         (Step::Reserve, "reserve"),
         (Step::Post, "post"),
         (Step::Void, "void"),
@@ -88,6 +92,8 @@ impl Step {
         (Step::Assignment, "assignment"),
         (Step::Charge, "charge"),
         (Step::Opening, "opening"),
+        (Step::Unbook, "unbook"),
+        (Step::Rebook, "rebook"),
     ];
 
     pub fn name(self) -> &'static str {
@@ -115,7 +121,15 @@ pub struct Entry {
 }
 
 impl Entry {
-    fn from_row(row: &Row<'_>) -> Result<Entry, SqlError> {
+    /// Reads the accounting date. Reservations, their releases and entries from before data version 30 have none.
+    pub fn date(&self, tables: Reader<'_>) -> Result<Option<Date>, SqlError> {
+        let sql = "SELECT day FROM payouts_dates WHERE attempt = ?1 AND sequence = ?2";
+        tables.first(sql, params![self.attempt, self.sequence], |row| {
+            row.get(0).map(day)
+        })
+    }
+
+    pub(crate) fn from_row(row: &Row<'_>) -> Result<Entry, SqlError> {
         let step: u8 = row.get(3)?;
         Ok(Entry {
             sequence: row.get(0)?,
