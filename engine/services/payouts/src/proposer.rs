@@ -217,6 +217,7 @@ impl<'a> Proposer<'a> {
                 .propose(Order::Facts {
                     name: answer.name.clone(),
                     facts: some,
+                    id: answer.id.clone(),
                 })
                 .await?;
             (answer.new, answer.unmatched) =

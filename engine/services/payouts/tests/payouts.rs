@@ -24,6 +24,21 @@ fn entries_have_the_dates_of_the_bank() {
 }
 
 #[test]
+fn no_rejection_is_dropped() {
+    SCRIPTS.run("responses.Rejections", &[], &[], None);
+}
+
+#[test]
+fn ach_rejections_and_debits_find_their_payouts() {
+    SCRIPTS.run("responses.Ach", &[], &[], None);
+}
+
+#[test]
+fn references_and_addresses_are_checked() {
+    SCRIPTS.run("responses.Orders", &[], &[], None);
+}
+
+#[test]
 fn files_pass_the_checkers_and_the_given_days_have_their_outcome() {
     if let Some(data) = public("nacha").and(public("iso20022")) {
         SCRIPTS.run(

@@ -14,7 +14,7 @@ use holdfast_client::{Call, ClientError, Effect};
 use holdfast_host::Host;
 use holdfast_payouts::{
     api::{ANSWER_PATH, FILES_PATH, FileName, GetFile, IMPORT_PATH, ImportReply, Take},
-    types::{Answer, FileState},
+    types::{Answer, FileState, Format},
 };
 use http::Method;
 use std::{
@@ -22,6 +22,8 @@ use std::{
     path::{Path, PathBuf},
     process::ExitCode,
 };
+
+const NANOS_PER_DAY: u64 = 86_400_000_000_000;
 
 #[derive(Debug, Subcommand)]
 pub enum Payouts {
@@ -197,6 +199,14 @@ async fn take(
     let mut saved = saved.map_or_else(|| Output::open(target), Ok)?;
     saved.write_all(&content)?;
     saved.finish()?;
+    let today = (host.unix_time().as_nanos() / NANOS_PER_DAY).cast_signed();
+    if taken.format != Format::Camt056 && taken.date.number() < today {
+        eprintln!(
+            "warning: the file asks for {}, which has passed in UTC. Make sure that the bank takes it. Otherwise, run \
+             `engine payouts resolve-file {} withdrawn` and `retry` its payouts",
+            taken.date, taken.id
+        );
+    }
     Ok(match connection.json {
         true => print_json(&taken),
         false if out == Path::new("-") => Ok(()),

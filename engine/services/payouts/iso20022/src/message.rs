@@ -121,7 +121,7 @@ pub struct Status {
     pub refs: Refs,
     /// The name of the original message, such as `pain.001.001.09`.
     pub original_name: Option<String>,
-    /// The status code, such as `ACSP`, `RJCT` or `PART`.
+    /// The status code, such as `ACSP`, `RJCT` or `PART`. Empty if the bank gives only a reason.
     pub code: String,
     /// The reason. A rejection without one inherits the reason of the enclosing rejection.
     pub reason: Reason,

@@ -346,14 +346,6 @@ impl Xml {
                 return;
             };
             xml.group("PstlAdr", |xml| {
-                // SEPA allows only address lines in version 3.
-                if xml.is_version_3 && xml.is_sepa() {
-                    let postcode = address.postcode.as_deref().unwrap_or("");
-                    xml.code("Ctry", Some(&address.country));
-                    xml.text("AdrLine", address.street.as_deref().unwrap_or(""), 70);
-                    xml.text("AdrLine", format!("{postcode} {}", address.town).trim(), 70);
-                    return;
-                }
                 xml.text("StrtNm", address.street.as_deref().unwrap_or(""), 70);
                 xml.text("PstCd", address.postcode.as_deref().unwrap_or(""), 16);
                 xml.text("TwnNm", &address.town, 35);

@@ -9,6 +9,7 @@ mod lines;
 mod notice;
 mod read;
 mod record;
+mod rejection;
 mod rules;
 mod totals;
 mod write;
@@ -17,6 +18,7 @@ pub use codes::{Reason, change_meaning, is_routing_number, return_reason};
 pub use notice::{Correction, Notice, NoticeKind};
 pub use read::{Batch, Entry, File, is_nacha, read};
 pub use record::{Fault, Record};
+pub use rejection::{Rejection, rejections};
 pub use write::{
     Class, Credit, MAX_AMOUNT, MAX_SEQUENCE, OFFSET, Offset, Order, WriteError, write,
     write_balanced,

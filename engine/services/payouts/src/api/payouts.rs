@@ -177,6 +177,7 @@ pub(super) fn checked(
     tidy("reference", &mut spec.reference, tidy_text)?;
     spec.reference.take_if(|text| text.is_empty());
     spec.id.as_deref().map(check_id).transpose()?;
+    crate::plan::check_reference(&spec.payee, spec.reference.as_deref())?;
     let source = spec.source.as_deref();
     let fault = match () {
         () if spec.amount == 0 => "`amount` must be more than 0".to_owned(),
@@ -188,11 +189,6 @@ pub(super) fn checked(
             format!(
                 "`reference` exceeds the bank limit of {MAX_REFERENCE} characters after transliteration, such as ü to ue"
             )
-        }
-        () if spec.payee.iban.as_deref().is_some_and(holdfast_iso20022::is_qr_iban)
-            && !spec.reference.as_deref().is_some_and(holdfast_iso20022::is_qr_reference) =>
-        {
-            "`reference`: a QR-IBAN accepts only the 27-digit reference of its QR-bill".to_owned()
         }
         () if spec.id.as_deref().is_some_and(is_reserved) => {
             "`id` is a reserved API path segment: choose another".to_owned()

@@ -6,6 +6,7 @@
 
 use crate::{
     command::PayoutSpec,
+    course::Course,
     ids::{self, SPAN},
     store::{self, Attempt, Ordered, kind},
     types::{Notice, Payee, Recipient, Status},
@@ -17,6 +18,36 @@ use serde::{Deserialize, Serialize};
 const MIN_RECURRENCE_DAYS: i64 = 5;
 /// A reference with at least this many digits is treated as a bill number.
 const MIN_BILL_DIGITS: usize = 4;
+
+/// Words that mark the number in a reference as that of a bill.
+const BILL_WORDS: [&str; 14] = [
+    "invoice",
+    "inv",
+    "bill",
+    "rechnung",
+    "rechnungsnummer",
+    "rechnungsnr",
+    "rechn",
+    "re",
+    "rg",
+    "facture",
+    "factura",
+    "fattura",
+    "factuur",
+    "faktura",
+];
+/// Other words that do not distinguish two references.
+const FILLER_WORDS: [&str; 9] = [
+    "no",
+    "nr",
+    "num",
+    "number",
+    "ref",
+    "reference",
+    "payment",
+    "for",
+    "your",
+];
 
 /// The reason why an attempt is held. An approval waives it for that attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -119,17 +150,61 @@ pub struct Candidate<'a> {
     pub ordered: &'a Ordered,
 }
 
-/// Returns the index key for payouts with the same account, amount and reference. It is persisted, so it must not
+/// Returns the index keys for payouts with the same account, amount and reference. They are persisted, so they must not
 /// change.
-pub(crate) fn bill_key(spec: &PayoutSpec, payee: &Payee) -> Option<String> {
-    let mut reference = spec.reference.as_ref()?.to_ascii_lowercase();
-    reference.retain(|letter| letter.is_ascii_alphanumeric() || !letter.is_ascii());
-    Some(ids::hashed(&[
-        &payee.key(),
-        &spec.amount.to_string(),
-        spec.currency.code(),
-        &reference,
-    ]))
+pub(crate) fn bill_keys(spec: &PayoutSpec, payee: &Payee, course: &Course) -> Vec<String> {
+    let Some(reference) = &spec.reference else {
+        return Vec::new();
+    };
+    let mut literal = reference.to_ascii_lowercase();
+    literal.retain(|letter| letter.is_ascii_alphanumeric() || !letter.is_ascii());
+    let number = bill_number(reference).filter(|number| course.is_upgraded && *number != literal);
+
+    let key = |text: String| {
+        ids::hashed(&[
+            &payee.key(),
+            &spec.amount.to_string(),
+            spec.currency.code(),
+            &text,
+        ])
+    };
+    std::iter::once(literal).chain(number).map(key).collect()
+}
+
+/// Splits a reference into its numbers and its lower-case words.
+fn tokens(reference: &str) -> Vec<String> {
+    let letters: Vec<char> = reference.to_ascii_lowercase().chars().collect();
+    // Unicode's classes change between versions of Rust, so only ASCII separates tokens.
+    let words = letters.split(|letter| letter.is_ascii() && !letter.is_ascii_alphanumeric());
+    words
+        .flat_map(|word| {
+            word.chunk_by(|left, right| left.is_ascii_digit() == right.is_ascii_digit())
+        })
+        .map(String::from_iter)
+        .collect()
+}
+
+/// Returns a reference that has a number without its labels and leading zeros, such as `8390` for `Inv. no. 08390`.
+fn bill_number(reference: &str) -> Option<String> {
+    let is_label = |token: &&str| BILL_WORDS.contains(token) || FILLER_WORDS.contains(token);
+    let tokens = tokens(reference);
+    let rest: String = tokens
+        .iter()
+        .map(String::as_str)
+        .filter(|token| !is_label(token))
+        .collect();
+    let number = rest.trim_start_matches('0');
+    number
+        .contains(|letter: char| letter.is_ascii_digit())
+        .then(|| number.to_owned())
+}
+
+/// Returns true for a reference such as `Invoice 7`.
+fn names_bill(reference: &str) -> bool {
+    let has_label = tokens(reference)
+        .iter()
+        .any(|token| BILL_WORDS.contains(&token.as_str()));
+    has_label && bill_number(reference).is_some()
 }
 
 /// Describes another payout for the same bill, if any. Of two unsent payouts, only the later one is the duplicate.
@@ -137,11 +212,14 @@ pub fn duplicate(
     tables: Reader<'_>,
     candidate: &Candidate<'_>,
 ) -> Result<Option<String>, SqlError> {
-    let Some(key) = bill_key(&candidate.ordered.spec, candidate.payee) else {
-        return Ok(None);
-    };
+    let course = Course::read(tables)?;
     let own_place = candidate.id / SPAN;
-    let places: Vec<i64> = store::note(tables, kind::BILL, &key)?.unwrap_or_default();
+    let mut places: Vec<i64> = Vec::new();
+    for key in bill_keys(&candidate.ordered.spec, candidate.payee, &course) {
+        let mut indexed: Vec<i64> = store::note(tables, kind::BILL, &key)?.unwrap_or_default();
+        indexed.retain(|place| !places.contains(place));
+        places.extend(indexed);
+    }
 
     for place in places.into_iter().filter(|place| *place != own_place) {
         let attempts = store::attempts_of(tables, place)?;
@@ -161,7 +239,7 @@ pub fn duplicate(
         } else {
             [&ordered, candidate.ordered]
         };
-        if is_same_bill(pair, (candidate.arrives - other.arrives).abs()) {
+        if is_same_bill(pair, (candidate.arrives - other.arrives).abs(), &course) {
             return Ok(Some(format!(
                 "the payout `{}` ({}) has the same account, amount and reference",
                 ordered.spec.id.unwrap_or_default(),
@@ -174,7 +252,7 @@ pub fn duplicate(
 
 /// Distinguishes a duplicate from a recurring payment such as rent, given two payouts with the same account, amount and
 /// reference.
-fn is_same_bill([first, second]: [&Ordered; 2], days_apart: i64) -> bool {
+fn is_same_bill([first, second]: [&Ordered; 2], days_apart: i64, course: &Course) -> bool {
     let is_new_run =
         first.list.is_some() && second.spec.run.is_some() && second.spec.run != first.spec.run;
     if is_new_run {
@@ -182,10 +260,48 @@ fn is_same_bill([first, second]: [&Ordered; 2], days_apart: i64) -> bool {
     }
 
     let reference = second.spec.reference.as_deref().unwrap_or_default();
+    let is_labelled = |ordered: &Ordered| ordered.spec.reference.as_deref().is_some_and(names_bill);
     let signs = [
-        reference.bytes().filter(u8::is_ascii_digit).count() >= MIN_BILL_DIGITS,
+        reference.bytes().filter(u8::is_ascii_digit).count() >= MIN_BILL_DIGITS
+            || course.is_upgraded && (is_labelled(first) || is_labelled(second)),
         days_apart < MIN_RECURRENCE_DAYS,
         first.list != second.list && (first.has_derived_id() || second.has_derived_id()),
     ];
     signs.into_iter().filter(|sign| *sign).count() >= 2
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn labels_and_leading_zeros_do_not_distinguish_bills() {
+        for reference in [
+            "Invoice 8390",
+            "Inv 8390",
+            "INV-008390",
+            "inv8390",
+            "Rechnung Nr. 8390",
+            "Payment for bill #8390",
+            "8390",
+        ] {
+            assert_eq!(
+                bill_number(reference).as_deref(),
+                Some("8390"),
+                "{reference}"
+            );
+        }
+        assert_ne!(
+            bill_number("Rent March 2027"),
+            bill_number("Rent April 2027")
+        );
+        assert_ne!(bill_number("Invoice 8390-A"), bill_number("Invoice 8390-B"));
+        assert_eq!(bill_number("Invoice"), None);
+    }
+
+    #[test]
+    fn only_a_label_with_a_number_names_a_bill() {
+        assert!(names_bill("Invoice 117") && names_bill("RE-7"));
+        assert!(!names_bill("Flat 117") && !names_bill("Rent 7") && !names_bill("Phone bill"));
+    }
 }

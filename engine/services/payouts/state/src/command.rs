@@ -163,6 +163,9 @@ pub enum Order {
     Facts {
         name: String,
         facts: Vec<Fact>,
+        /// The hash of the file's content. Ignored before the [upgrade](crate::upgrade).
+        #[serde(default)]
+        id: String,
     },
     /// Records that all facts of a bank response file are in the log.
     Answered(Answer),

@@ -9,6 +9,7 @@ use crate::{
     store,
     types::{Notice, Payee, Recipient, Rule, Scheme, Speed},
 };
+use holdfast_iso20022::{is_qr_iban, is_qr_reference};
 use holdfast_money::Date;
 use holdfast_tables::{Reader, SqlError};
 
@@ -36,15 +37,30 @@ pub struct Planner<'a> {
     pub has_notices: bool,
     /// See [`Course::has_checks`].
     pub has_checks: bool,
+    /// See [`Course::is_upgraded`].
+    is_upgraded: bool,
+}
+
+/// Checks that the payee's account accepts the reference.
+///
+/// # Errors
+/// Returns a message that names the field.
+pub fn check_reference(payee: &Payee, reference: Option<&str>) -> Result<(), &'static str> {
+    if payee.iban.as_deref().is_some_and(is_qr_iban) && !reference.is_some_and(is_qr_reference) {
+        return Err("`reference`: a QR-IBAN accepts only the 27-digit reference of its QR-bill");
+    }
+    Ok(())
 }
 
 impl<'a> Planner<'a> {
     pub fn new(tables: Reader<'a>, timetable: Timetable) -> Result<Planner<'a>, SqlError> {
+        let course = Course::read(tables)?;
         Ok(Planner {
             rails: rails::read(tables)?,
             rules: store::records(tables, "", MAX_RECORDS)?,
             has_notices: !store::records::<Notice>(tables, "", 1)?.is_empty(),
-            has_checks: Course::read(tables)?.has_checks,
+            has_checks: course.has_checks,
+            is_upgraded: course.is_upgraded,
             tables,
             timetable,
         })
@@ -97,6 +113,9 @@ impl<'a> Planner<'a> {
             }
             None => spec.payee.clone(),
         };
+        if self.is_upgraded {
+            check_reference(&payee, spec.reference.as_deref()).map_err(invalid)?;
+        }
         let notice = self
             .has_notices
             .then(|| store::record::<Notice>(self.tables, &payee.key()))

@@ -73,6 +73,10 @@ impl Statuses {
             (Some(code), _) => code,
             (None, Some("RJCT")) => "RJCT".into(),
             (None, Some("PART")) if has_reason && level == Level::Transaction => "RJCT".into(),
+            // A reason alone may be a rejection, unless an enclosing level accepts it or a lower level has the details.
+            (None, None) if has_reason && (level == Level::Transaction || self.0.is_empty()) => {
+                String::new()
+            }
             (None, _) => return Ok(()),
         };
         if !has_reason && code == "RJCT" && above.as_deref() == Some("RJCT") {

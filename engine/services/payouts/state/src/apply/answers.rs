@@ -1,10 +1,11 @@
 //! Applies facts from bank responses to the attempts that they refer to.
 
-use super::{ApplyContext, dates::BankDay, matching::max_charges};
+use super::{ApplyContext, MAX_FINDINGS, dates::BankDay, matching::max_charges};
 use crate::{
     Mutant,
     command::{Applied, Done},
     fact::{About, AchEntry, Cause, Fact, News},
+    formats::ASK_WHICH,
     ids,
     store::{self, Attempt, FileRow, Mark, json, select_attempts},
     types::{Answer, Notice, Payee, Reason, RecallState, Record, Status},
@@ -27,14 +28,35 @@ impl From<bool> for Effect {
     }
 }
 
+/// The file that a fact comes from.
+#[derive(Clone, Copy)]
+pub(super) struct Source<'a> {
+    pub name: &'a str,
+    /// The hash of its content.
+    pub id: &'a str,
+}
+
 impl ApplyContext<'_, '_> {
+    /// Records a finding about a file from a bank. Banks reuse names, so the same text about another file is a new
+    /// finding.
+    fn find_in(&mut self, source: Source<'_>, text: String) -> Result<(), SqlError> {
+        if !self.course.is_upgraded {
+            return self.find(text);
+        }
+        // A rejection is exempt from the limit, because its payout would otherwise seem to be on its way.
+        if self.findings < MAX_FINDINGS || text.ends_with(ASK_WHICH) {
+            self.insert_finding(&ids::hashed(&[source.id, &text]), &text)?;
+        }
+        Ok(())
+    }
+
     /// Applies facts. In the result, `left` counts the unmatched ones.
-    pub(super) fn take_facts(&mut self, name: &str, facts: Vec<Fact>) -> Applied<Done> {
-        self.change.concerns(name);
+    pub(super) fn take_facts(&mut self, source: Source<'_>, facts: Vec<Fact>) -> Applied<Done> {
+        self.change.concerns(source.name);
         let mut done = Done::default();
         for fact in facts {
             let findings = self.findings;
-            let effect = self.take_fact(name, fact)?;
+            let effect = self.take_fact(source, fact)?;
             done.count += u32::from(effect == Effect::New);
             done.left += u32::from(effect == Effect::Unmatched || self.findings > findings);
         }
@@ -42,14 +64,15 @@ impl ApplyContext<'_, '_> {
         Ok(done)
     }
 
-    fn take_fact(&mut self, name: &str, fact: Fact) -> Result<Effect, SqlError> {
+    fn take_fact(&mut self, source: Source<'_>, fact: Fact) -> Result<Effect, SqlError> {
+        let name = source.name;
         let about = match fact {
             Fact::Line(line) => return self.take_line(line),
             Fact::Balances(balances) => return self.take_balances(&balances),
-            Fact::File { id, news } => return self.take_news_of_file(name, &id, &news),
+            Fact::File { id, news } => return self.take_news_of_file(source, &id, &news),
             Fact::Odd(text) => {
                 return self
-                    .find(format!("{name}: {text}"))
+                    .find_in(source, format!("{name}: {text}"))
                     .map(|()| Effect::Unmatched);
             }
             Fact::Attempt { ref about, .. }
@@ -60,9 +83,19 @@ impl ApplyContext<'_, '_> {
             Ok(attempt) => attempt,
             Err(why) => {
                 self.note_forgotten(about)?;
-                return self
-                    .find(format!("{name} tells of {why}"))
-                    .map(|()| Effect::Unmatched);
+                let mut text = format!("{name} tells of {why}");
+                if let Fact::Attempt {
+                    news: News::Rejected(refused) | News::Returned(refused),
+                    ..
+                } = &fact
+                    && self.course.is_upgraded
+                {
+                    text += &format!(
+                        ". The bank rejects or returns it ({}). {ASK_WHICH}",
+                        refused.reason
+                    );
+                }
+                return self.find_in(source, text).map(|()| Effect::Unmatched);
             }
         };
         if let Some((amount, currency)) = about.returned
@@ -195,12 +228,23 @@ impl ApplyContext<'_, '_> {
         Ok(None)
     }
 
-    fn take_news_of_file(&mut self, name: &str, id: &str, news: &News) -> Result<Effect, SqlError> {
+    fn take_news_of_file(
+        &mut self,
+        source: Source<'_>,
+        id: &str,
+        news: &News,
+    ) -> Result<Effect, SqlError> {
         let text = match (store::file_by_id(self.tables(), id)?, news) {
-            (None, News::Rejected(refused)) => format!(
-                "{name} rejects the message {id}, which is no file of this node ({})",
-                refused.reason
-            ),
+            (None, News::Rejected(refused)) => {
+                let mut text = format!(
+                    "{} rejects the message {id}, which is no file of this node ({})",
+                    source.name, refused.reason
+                );
+                if self.course.is_upgraded {
+                    text += &format!(". {ASK_WHICH}");
+                }
+                return self.find_in(source, text).map(|()| Effect::Unmatched);
+            }
             // A bank may forward an order under its own id.
             (None, _) => return Ok(Effect::Known),
             (Some(file), News::Rejected(refused)) if file.recalls.is_some() => {
@@ -293,8 +337,12 @@ impl ApplyContext<'_, '_> {
     /// Records a bank response file, and retries the unmatched lines that it may have explained.
     pub(super) fn answered(&mut self, answer: &Answer) -> Applied<Done> {
         self.change.concerns(&answer.name);
+        let source = Source {
+            name: &answer.name,
+            id: &answer.id,
+        };
         for fault in &answer.faults {
-            self.find(format!("{}: {fault}", answer.name))?;
+            self.find_in(source, format!("{}: {fault}", answer.name))?;
         }
         let sql = "INSERT OR IGNORE INTO payouts_answers (id, body) VALUES (?1, ?2)";
         self.change.execute(sql, params![answer.id, json(answer)])?;

@@ -182,13 +182,21 @@ impl ApplyContext<'_, '_> {
         );
         if !is_camt && line.ends.is_empty() {
             line.ends = self.ids_in(&line.text)?;
-            // Only in camt does the lack of a payee suggest that a debit is a whole file.
-            if line.ends.is_empty() && line.file.is_none() && line.amount < 0 && !line.is_charge {
-                return Ok(Verdict::Unrelated);
-            }
         }
 
-        Ok(match self.match_line(account, &line)? {
+        // Only in camt does the lack of a payee suggest that a debit is a whole file.
+        let is_bare_debit =
+            line.ends.is_empty() && line.file.is_none() && line.amount < 0 && !line.is_charge;
+        let mut found = if is_bare_debit && !is_camt {
+            Found::Foreign
+        } else {
+            self.match_line(account, &line)?
+        };
+        if matches!(found, Found::Foreign) {
+            found = self.match_ach_debit(account, &line)?;
+        }
+
+        Ok(match found {
             Found::Foreign => Verdict::Unrelated,
             Found::Suspect(why) => {
                 self.suspect(&line, offer.is_repeated)?;

@@ -21,6 +21,8 @@ const FILES_AT_ONCE: usize = 100;
 /// removal from outboxes.
 const STALE_DAYS: i64 = 1;
 const MAX_WITHDRAWN: usize = 100;
+/// The age in seconds below which a file is never late. Instant payouts are also sent just before midnight.
+const MIN_LATE_AGE: i64 = 15 * 60;
 /// ACH limits: the total of one file, the highest trace number, and files per account per day.
 const MAX_ACH_TOTAL: i64 = 999_999_999_999;
 const MAX_TRACE: i64 = 9_999_999;
@@ -266,7 +268,9 @@ impl ApplyContext<'_, '_> {
             return Ok(Done::default());
         }
         file.token = Some(token);
-        if file.recalls.is_none() && self.now / DAY > file.date().number() + STALE_DAYS {
+        if self.course.is_upgraded {
+            self.warn_if_late(&file)?;
+        } else if file.recalls.is_none() && self.now / DAY > file.date().number() + STALE_DAYS {
             self.find(format!(
                 "the file {} leaves late: it asks for {}. Make sure that the bank takes it",
                 file.id,
@@ -274,6 +278,26 @@ impl ApplyContext<'_, '_> {
             ))?;
         }
         Ok(self.set_state(&mut file, FileState::Staged)?)
+    }
+
+    /// Records a finding if a file is handed over after its date, which banks may reject.
+    fn warn_if_late(&mut self, file: &FileRow) -> Result<(), SqlError> {
+        // `apply` knows no time zones, but the file has the bank's local time of its creation.
+        let (day, local) = file.leaving.local;
+        let age = self.now - file.created;
+        let local_now =
+            day.number() * DAY + i64::from(local.hour) * 3_600 + i64::from(local.minute) * 60 + age;
+        if file.recalls.is_some() || age < MIN_LATE_AGE || local_now / DAY <= file.date().number() {
+            return Ok(());
+        }
+
+        self.find(format!(
+            "the file {id} leaves late, at {}: it asks for {}. Make sure that the bank takes it. Otherwise, run `engine \
+             payouts resolve-file {id} withdrawn` and `retry` its payouts",
+            time(self.now),
+            file.date(),
+            id = file.id
+        ))
     }
 
     pub(super) fn handed_over(&mut self, place: i64, token: &str) -> Applied<Done> {
@@ -309,7 +333,12 @@ impl ApplyContext<'_, '_> {
                 place: file.place,
                 ..Done::default()
             }),
-            FileState::Written => Ok(self.hand_over(&mut file)?),
+            FileState::Written => {
+                if self.course.is_upgraded {
+                    self.warn_if_late(&file)?;
+                }
+                Ok(self.hand_over(&mut file)?)
+            }
             FileState::Cut => Err(conflict("the file has not been written yet: try again")),
             FileState::Withdrawn => Err(conflict("the file was withdrawn")),
             _ => Err(conflict(format!(

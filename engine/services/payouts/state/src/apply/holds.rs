@@ -37,6 +37,11 @@ impl ApplyContext<'_, '_> {
             return Ok(Done::default());
         }
 
+        self.index_recent_bills()?;
+        Ok(Done::counted(1))
+    }
+
+    pub(super) fn index_recent_bills(&self) -> Result<(), SqlError> {
         let sql = select_attempts!("ORDER BY a.id DESC LIMIT ?1");
         let latest = self
             .tables()
@@ -44,22 +49,21 @@ impl ApplyContext<'_, '_> {
         for attempt in latest.iter().rev() {
             self.index_bill(attempt, &store::ordered(self.tables(), attempt.place())?)?;
         }
-        Ok(Done::counted(1))
+        Ok(())
     }
 
     fn index_bill(&self, attempt: &Attempt, ordered: &Ordered) -> Result<(), SqlError> {
-        let Some(key) = check::bill_key(&ordered.spec, attempt.payee(ordered)) else {
-            return Ok(());
-        };
-
-        let mut places: Vec<i64> =
-            store::note(self.tables(), kind::BILL, &key)?.unwrap_or_default();
-        places.retain(|place| *place != attempt.place());
-        places.push(attempt.place());
-        if places.len() > MAX_PER_BILL {
-            places.remove(0);
+        for key in check::bill_keys(&ordered.spec, attempt.payee(ordered), &self.course) {
+            let mut places: Vec<i64> =
+                store::note(self.tables(), kind::BILL, &key)?.unwrap_or_default();
+            places.retain(|place| *place != attempt.place());
+            places.push(attempt.place());
+            if places.len() > MAX_PER_BILL {
+                places.remove(0);
+            }
+            store::write_note(self.change, kind::BILL, &key, &places)?;
         }
-        store::write_note(self.change, kind::BILL, &key, &places)
+        Ok(())
     }
 
     /// Checks a new attempt, so that the client sees a hold immediately.

@@ -21,6 +21,41 @@ const DAYS_AROUND: RangeInclusive<i64> = -2..=3;
 /// The number of recent files, and of returns, compared with such a line.
 const LOOKED_AT: i64 = 200;
 
+/// The words with which banks describe the debit for a file that its customer has originated.
+const SETTLEMENT_WORDS: [&str; 10] = [
+    "SETTLEMENT",
+    "SETTLE",
+    "SETT",
+    "OFFSET",
+    "ORIGINATION",
+    "ORIGINATED",
+    "BATCH",
+    "FILE",
+    "PREFUND",
+    "PREFUNDING",
+];
+/// Other words in such a description. They name no counterparty.
+const NEUTRAL_WORDS: [&str; 16] = [
+    "ACH",
+    "PPD",
+    "CCD",
+    "DEBIT",
+    "CREDIT",
+    "CREDITS",
+    "PAYMENT",
+    "PAYMENTS",
+    "WITHDRAWAL",
+    "ELECTRONIC",
+    "CORPORATE",
+    "SAME",
+    "DAY",
+    "REF",
+    "CO",
+    "ID",
+];
+/// The length of the company name in an ACH batch.
+const ACH_NAME_LENGTH: usize = 16;
+
 /// Per-command cache of data already read or written.
 #[derive(Default)]
 pub(super) struct Memo {
@@ -120,7 +155,7 @@ impl ApplyContext<'_, '_> {
             _ if !named.is_empty() => Ok(fit(named, line)),
             _ if line.is_charge => Ok(Match::Charge),
             Some(file) if line.ends.is_empty() => self.match_file(&file, line),
-            _ if has_no_payee && line.amount < 0 => self.match_sum(account, line),
+            _ if has_no_payee && line.amount < 0 => self.match_sum(account, line, |_| true),
             _ if line.amount > 0 && is_return => self.match_returns(account, line),
             _ => Ok(Match::Foreign),
         }
@@ -147,8 +182,28 @@ impl ApplyContext<'_, '_> {
         })
     }
 
-    /// Matches a line without references to a file, if exactly one file in the date window has that total.
-    fn match_sum(&mut self, account: &str, line: &Line) -> Result<Match, SqlError> {
+    /// Matches a debit to an ACH file by its total, if the bank's text describes it as the settlement of our own file.
+    pub(super) fn match_ach_debit(
+        &mut self,
+        account: &str,
+        line: &Line,
+    ) -> Result<Match, SqlError> {
+        if !self.course.is_upgraded || line.amount >= 0 || line.is_charge {
+            return Ok(Match::Foreign);
+        }
+        self.match_sum(account, line, |file| {
+            file.scheme.is_ach()
+                && is_ach_settlement(line, &file.account, file.description.as_deref())
+        })
+    }
+
+    /// Matches a line without references to a file, if exactly one eligible file in the date window has that total.
+    fn match_sum(
+        &mut self,
+        account: &str,
+        line: &Line,
+        is_eligible: impl Fn(&FileRow) -> bool,
+    ) -> Result<Match, SqlError> {
         let sql = "SELECT place, body FROM payouts_files WHERE awaits_debit = 1 ORDER BY place DESC LIMIT ?1";
         let files = match self.memo.files.take() {
             Some(files) => files,
@@ -160,6 +215,7 @@ impl ApplyContext<'_, '_> {
                 && file.account.id == account
                 && file.total >= -line.amount
                 && DAYS_AROUND.contains(&(line.date.number() - file.date().number()))
+                && is_eligible(file)
         };
         let mut fitting = Vec::new();
         for file in files.iter().filter(is_near) {
@@ -214,6 +270,53 @@ impl ApplyContext<'_, '_> {
             None => Match::Foreign,
         })
     }
+}
+
+fn words(text: &str) -> Vec<String> {
+    let words = text.split(|letter: char| !letter.is_ascii_alphanumeric());
+    words
+        .filter(|word| !word.is_empty())
+        .map(str::to_ascii_uppercase)
+        .collect()
+}
+
+/// Returns true if a line's text describes the debit for one of the account's own ACH files.
+///
+/// Most formats have no field for the payee, so the amount alone could also be that of a check or of a supplier's direct
+/// debit. The latter may contain our name too, as the receiver.
+fn is_ach_settlement(line: &Line, account: &Account, description: Option<&str>) -> bool {
+    let text = words(&format!(
+        "{} {}",
+        line.name.as_deref().unwrap_or_default(),
+        line.text
+    ));
+    if account
+        .company_id
+        .as_ref()
+        .is_some_and(|id| text.contains(id))
+    {
+        return true;
+    }
+
+    let name = account.name.as_deref().unwrap_or_default();
+    let short_name = words(&String::from_iter(name.chars().take(ACH_NAME_LENGTH)));
+    let own = [
+        words(name),
+        short_name.clone(),
+        words(description.unwrap_or_default()),
+    ]
+    .concat();
+    let is_settlement_word = |word: &String| SETTLEMENT_WORDS.contains(&word.as_str());
+    let is_expected = |word: &String| {
+        is_settlement_word(word)
+            || NEUTRAL_WORDS.contains(&word.as_str())
+            || own.contains(word)
+            || word.contains(|letter: char| letter.is_ascii_digit())
+    };
+    let has_name = !short_name.is_empty() && text.concat().contains(&short_name.concat());
+    let is_settlement =
+        text.iter().any(|word| word == "ACH") && text.iter().any(is_settlement_word);
+    line.other_account.is_none() && text.iter().all(is_expected) && (has_name || is_settlement)
 }
 
 /// Returns the maximum bank charges tolerated on a payment.

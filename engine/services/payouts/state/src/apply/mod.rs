@@ -93,6 +93,9 @@ pub(crate) fn upgrade(change: &mut Change<'_>) -> Result<(), SqlError> {
     if std::mem::replace(&mut context.course.is_upgraded, true) {
         return Ok(());
     }
+    if context.course.has_checks {
+        context.index_recent_bills()?;
+    }
     context.course.write(context.change)
 }
 
@@ -182,11 +185,14 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
     /// Records a finding for an operator. Identical texts are recorded once.
     fn find(&mut self, text: String) -> Result<(), SqlError> {
         if self.findings < MAX_FINDINGS {
-            let sql = "INSERT OR IGNORE INTO payouts_findings (id, time, text, is_open) VALUES (?1, ?2, ?3, 1)";
-            self.findings += self
-                .change
-                .execute(sql, params![ids::hashed(&[&text]), self.now, text])?;
+            self.insert_finding(&ids::hashed(&[&text]), &text)?;
         }
+        Ok(())
+    }
+
+    fn insert_finding(&mut self, id: &str, text: &str) -> Result<(), SqlError> {
+        let sql = "INSERT OR IGNORE INTO payouts_findings (id, time, text, is_open) VALUES (?1, ?2, ?3, 1)";
+        self.findings += self.change.execute(sql, params![id, self.now, text])?;
         Ok(())
     }
 
@@ -253,7 +259,13 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
                 self.course.booked = 0;
                 Ok(Done::counted(1))
             }
-            Order::Facts { name, facts } => self.take_facts(&name, facts),
+            Order::Facts { name, facts, id } => self.take_facts(
+                answers::Source {
+                    name: &name,
+                    id: &id,
+                },
+                facts,
+            ),
             Order::Answered(answer) => self.answered(&answer),
             Order::Assign {
                 line,

@@ -1,6 +1,6 @@
 //! ACH files.
 
-use super::{Draft, Heard, Item};
+use super::{ASK_WHICH, Draft, Heard, Item};
 use crate::{
     fact::{About, AchEntry, Cause, Fact, News, Refused},
     ids,
@@ -8,6 +8,7 @@ use crate::{
 };
 use holdfast_money::Date;
 use holdfast_nacha::{self as nacha, Class, Credit, Notice, NoticeKind, Order};
+use std::collections::BTreeSet;
 
 pub(super) fn write(Draft { file, items, .. }: Draft) -> Result<Vec<u8>, String> {
     let credit = |Item {
@@ -60,22 +61,85 @@ pub(super) fn write(Draft { file, items, .. }: Draft) -> Result<Vec<u8>, String>
 }
 
 pub(super) fn read(bytes: &[u8]) -> Result<Heard, String> {
-    let file = nacha::read(bytes).map_err(|fault| fault.to_string())?;
+    let rejections = nacha::rejections(bytes);
+    let rejected_lines: BTreeSet<usize> = rejections
+        .iter()
+        .map(|rejection| rejection.record.line())
+        .collect();
+    let mut heard = Heard {
+        format: "nacha".to_owned(),
+        facts: rejections.into_iter().filter_map(rejection).collect(),
+        faults: Vec::new(),
+    };
+
+    let file = match nacha::read(bytes) {
+        Ok(file) => file,
+        Err(fault) if rejected_lines.is_empty() => return Err(fault.to_string()),
+        // Without its rejections, the payouts would settle by silence.
+        Err(fault) => {
+            heard
+                .faults
+                .push(format!("{fault}. Only the rejections were imported"));
+            return Ok(heard);
+        }
+    };
+
     let is_offset = |notice: &Notice| {
         notice.kind == NoticeKind::Forward && !notice.is_credit && notice.id == nacha::OFFSET
     };
-    Ok(Heard {
-        format: "nacha".to_owned(),
-        facts: file
-            .notices()
-            .into_iter()
-            .filter(|notice| !is_offset(notice))
-            .map(|notice| {
-                let settled = settlement_date(&file, notice.line);
-                fact(notice, settled)
-            })
-            .collect(),
-        faults: file.faults.iter().map(ToString::to_string).collect(),
+    for notice in file.notices() {
+        if !is_offset(&notice) && !rejected_lines.contains(&notice.line) {
+            let settled = settlement_date(&file, notice.line);
+            heard.facts.push(fact(notice, settled));
+        }
+    }
+    let faults = file
+        .faults
+        .iter()
+        .filter(|fault| !rejected_lines.contains(&fault.line));
+    heard.faults.extend(faults.map(ToString::to_string));
+    Ok(heard)
+}
+
+/// Converts a rejection, unless it is that of a balanced file's offset entry.
+fn rejection(nacha::Rejection { code, record, .. }: nacha::Rejection) -> Option<Fact> {
+    let text = |field| record.get(field).unwrap_or_default();
+    let id = text("individual_identification_number");
+    let is_credit = text("transaction_code").ends_with(['1', '2', '3', '4']);
+    if id == nacha::OFFSET && !is_credit {
+        return None;
+    }
+
+    let Some(amount) = record.number("amount").filter(|_| is_credit) else {
+        return Some(Fact::Odd(format!(
+            "the bank rejects the {} in line {} ({code}), which names no payout. {ASK_WHICH}",
+            record.name(),
+            record.line()
+        )));
+    };
+    // The code replaces the first eight digits of the trace number.
+    let sequence = text("trace_number")
+        .get(8..)
+        .and_then(|digits| digits.parse().ok());
+    let entry = AchEntry {
+        trace: sequence.unwrap_or(0),
+        id: id.to_owned(),
+        account: text("dfi_account_number").to_owned(),
+    };
+    let reason = Reason {
+        code: Some(code),
+        text: "the bank rejected the entry; its ACH guide explains the code".to_owned(),
+    };
+    Some(Fact::Attempt {
+        about: About {
+            ach: Some(entry),
+            amount: Some(amount.cast_signed()),
+            ..About::default()
+        },
+        news: News::Rejected(Refused {
+            reason,
+            cause: Cause::Other,
+        }),
     })
 }
 

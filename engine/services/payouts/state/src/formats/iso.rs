@@ -1,13 +1,15 @@
 //! ISO 20022 messages.
 
-use super::{Draft, Heard, Item};
+use super::{ASK_WHICH, Draft, Heard, Item};
 use crate::{
     fact::{About, Cause, Fact, News, Refused},
+    ids,
     types::{Format, Payee, Reason, RecallState, Scheme},
 };
 use holdfast_iso20022::{
     self as iso, Address, Body, Level, Party, ReasonKind, Refs, Service, Transfer, Verdict,
 };
+use std::collections::BTreeSet;
 use xxhash_rust::xxh3::xxh3_128;
 
 fn party(payee: Payee) -> Party {
@@ -113,7 +115,7 @@ pub(super) fn read(bytes: &[u8]) -> Result<Heard, String> {
             };
             all.into_iter().map(received).collect()
         }
-        Body::Statuses(all) => all.into_iter().filter_map(status).collect(),
+        Body::Statuses(all) => statuses(all),
         Body::Returns(all) => all.into_iter().map(returned).collect(),
         Body::Recalls(all) => all
             .into_iter()
@@ -143,8 +145,11 @@ pub(super) fn read(bytes: &[u8]) -> Result<Heard, String> {
 }
 
 fn about(refs: Refs, amount: Option<i64>) -> About {
+    // A pacs.008 repeats the end-to-end id in these, and a bank may echo only one of the three.
+    let mut copies = refs.transaction.into_iter().chain(refs.instruction);
+    let copy = copies.find(|id| ids::split_end_to_end(id).is_some());
     About {
-        end_to_end: refs.end_to_end,
+        end_to_end: refs.end_to_end.or(copy),
         file: refs.batch.or(refs.message),
         amount,
         ..About::default()
@@ -174,6 +179,37 @@ pub(super) fn refused(reason: iso::Reason) -> Refused {
     }
 }
 
+fn statuses(all: Vec<iso::Status>) -> Vec<Fact> {
+    // A partial acceptance implies a rejection, which a lower level should name.
+    let is_rejection = |status: &&iso::Status| matches!(status.code.as_str(), "RJCT" | "CANC");
+    let with_rejections: BTreeSet<Option<&String>> = all
+        .iter()
+        .filter(is_rejection)
+        .map(|status| status.refs.message.as_ref())
+        .collect();
+    let unexplained = all.iter().filter(|status| {
+        status.code == "PART"
+            && !with_rejections.contains(&status.refs.message.as_ref())
+            && !with_rejections.contains(&None)
+    });
+    let files: BTreeSet<String> = unexplained
+        .map(|status| subject(&about(status.refs.clone(), None)))
+        .collect();
+
+    let warnings = files.into_iter().map(|file| {
+        Fact::Odd(format!(
+            "the bank accepts only a part of {file}, and names no rejected payment. {ASK_WHICH}"
+        ))
+    });
+    all.into_iter().filter_map(status).chain(warnings).collect()
+}
+
+/// Names the payment or the file that a status is about.
+fn subject(about: &About) -> String {
+    let name = about.end_to_end.as_ref().or(about.file.as_ref());
+    name.map_or_else(|| "an order without references".to_owned(), String::clone)
+}
+
 fn status(it: iso::Status) -> Option<Fact> {
     let is_of_recall = it
         .original_name
@@ -199,41 +235,48 @@ fn status(it: iso::Status) -> Option<Fact> {
             return Some(Fact::Odd(format!(
                 "the payee's bank reports that a name in {} differs from the account holder's ({code}). Check it, then \
                  release or cancel the payment at your bank",
-                about.end_to_end.or(about.file)?
+                subject(&about)
             )));
         }
         "ACCP" | "ACSP" | "ACWC" | "ACFC" | "ACPD" | "PART" => News::Accepted,
         "ACSC" => News::Settled,
         "ACCC" => News::Credited,
         "RJCT" | "CANC" => News::Rejected(refused(it.reason)),
+        "" => {
+            return Some(Fact::Odd(format!(
+                "the bank gives a reason ({}) for {}, but no status. {ASK_WHICH}",
+                refused(it.reason).reason,
+                subject(&about)
+            )));
+        }
         code => {
             return Some(Fact::Odd(format!(
                 "{} has the status {code}. Ask the bank what that means",
-                about.end_to_end.or(about.file)?
+                subject(&about)
             )));
         }
     };
-    Some(match (is_of_one, news) {
-        (true, news) => Fact::Attempt { about, news },
-        // If a whole file is rejected because of an account, that account is ours.
-        (
-            false,
-            News::Rejected(Refused {
-                reason,
-                cause: Cause::Account,
-            }),
-        ) => Fact::File {
-            id: about.file?,
-            news: News::Rejected(Refused {
-                reason,
-                cause: Cause::Other,
-            }),
-        },
-        (false, news) => Fact::File {
-            id: about.file?,
-            news,
-        },
-    })
+    if is_of_one {
+        return Some(Fact::Attempt { about, news });
+    }
+
+    match (about.file, news) {
+        // A bank that cannot parse a file does not know its id.
+        (None, News::Rejected(refused)) => Some(Fact::Odd(format!(
+            "the bank rejects a file without naming it ({}). {ASK_WHICH}",
+            refused.reason
+        ))),
+        (None, _) => None,
+        (Some(id), mut news) => {
+            // If a whole file is rejected because of an account, that account is ours.
+            if let News::Rejected(refused) = &mut news
+                && refused.cause == Cause::Account
+            {
+                refused.cause = Cause::Other;
+            }
+            Some(Fact::File { id, news })
+        }
+    }
 }
 
 fn returned(it: iso::Return) -> Fact {

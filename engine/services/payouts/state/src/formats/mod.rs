@@ -18,6 +18,10 @@ use holdfast_tables::{Reader, SqlError};
 use ring::digest::{SHA256, digest};
 use std::io::{self, Read, Write};
 
+/// The remedy for a rejection that identifies no payout.
+pub(crate) const ASK_WHICH: &str = "Ask the bank which payouts it will not pay, and run `engine payouts resolve ID failed` or \
+                                    `resolve-file ID withdrawn`";
+
 /// An attempt as it appears in a file.
 pub struct Item {
     pub attempt: Attempt,

@@ -36,7 +36,7 @@ pub mod kind {
     pub const UNFINISHED: &str = "unfinished";
     /// The ids and names of the latest files that were withdrawn after they may have reached an outbox.
     pub const WITHDRAWN: &str = "withdrawn";
-    /// The row ids of the latest payouts with the same [`bill_key`](crate::check::bill_key).
+    /// The row ids of the latest payouts with the same key from `check::bill_keys`.
     pub const BILL: &str = "bill";
     /// The reason why an attempt is held, keyed by attempt id.
     pub const HELD: &str = "held";

@@ -1,0 +1,78 @@
+//! Finds the entries that the originator's bank rejects before it forwards them.
+//!
+//! Some banks send such entries back with `REJ0` and a four-digit code in columns 80 to 87. A rejected batch or file has
+//! the same marker in its header.
+
+use crate::{
+    lines,
+    record::{Record, is_digits},
+};
+use holdfast_money::text;
+
+/// A rejected entry, or a rejected batch or file that lists no entries.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Rejection {
+    /// The bank's reason code, such as REJ06030. Each bank defines its own.
+    pub code: String,
+    /// The entry detail, or else the header. Its fields are not validated.
+    pub record: Record,
+}
+
+/// Returns the rejections in a file, in file order, or none if the file ends before its file control.
+///
+/// The file need not be valid: a bank rejects an entry because it is invalid, and may keep the totals of the original
+/// file. The caller must therefore compare each entry with the payment that it names.
+pub fn rejections(bytes: &[u8]) -> Vec<Rejection> {
+    let text = text::decode(bytes);
+    let mut found = Vec::new();
+    let mut file_code = None;
+    let mut batch_code = None;
+    // The index of a rejected header that no entry has followed yet.
+    let mut bare_header = None;
+    let mut is_complete = false;
+    for (line, text) in lines::split(&text) {
+        let record = Record::new(line, text, "");
+        if record.is_filler() {
+            continue;
+        }
+        is_complete = record.kind() == b'9';
+
+        let own = code_of(&record);
+        let code = match record.kind() {
+            b'1' => {
+                bare_header = None;
+                file_code.clone_from(&own);
+                own
+            }
+            b'5' => {
+                batch_code = own.or(file_code.clone());
+                batch_code.clone()
+            }
+            b'6' => own.or(batch_code.clone()),
+            b'8' => {
+                bare_header = None;
+                None
+            }
+            _ => None,
+        };
+        let Some(code) = code else {
+            continue;
+        };
+
+        // The records below a header say more precisely what it rejects.
+        if let Some(index) = bare_header.take() {
+            found.truncate(index);
+        }
+        bare_header = (record.kind() != b'6').then_some(found.len());
+        found.push(Rejection { code, record });
+    }
+
+    if is_complete { found } else { Vec::new() }
+}
+
+fn code_of(record: &Record) -> Option<String> {
+    let marker = record.columns(80, 87);
+    let is_rejected = marker.strip_prefix("REJ0").is_some_and(is_digits);
+    is_rejected.then(|| marker.to_owned())
+}
