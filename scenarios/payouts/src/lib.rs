@@ -42,6 +42,8 @@ const SECOND: u64 = 1_000_000_000;
 
 const MARKS: &[&str] = &[
     "corrected-account-used",
+    "date-checked",
+    "date-corrected",
     "file-taken",
     "handover-answer-lost",
     "held",

@@ -60,7 +60,7 @@ class Dates(Case):
         self.open_bank()
         self.send_one()
         body = '<TxInf><OrgnlEndToEndId>A-A1</OrgnlEndToEndId><RtrdIntrBkSttlmAmt Ccy="EUR">10.00</RtrdIntrBkSttlmAmt></TxInf>'
-        self.hear(document("pacs.004.001.09", "PmtRtr", body))
+        self.hear(document("pacs.004.001.09", "PmtRtr", body).replace(b"</MsgId>", b"</MsgId><NbOfTxs>1</NbOfTxs>"))
         self.hear(statement(5000, (-1000, "A-A1", ""), day=-5))
         self.hear(statement(4000, (1000, "A-A1", "RETURN"), day=-2))
         self.assertEqual(self.history(SOURCE, [-6, -5, -3, -2, 0]), [0, 1000, 1000, 0, 0])
@@ -99,5 +99,5 @@ class Dates(Case):
         debit = statement(5000, (-1000, None, ""), day=-8).replace(b"EUR", b"USD")
         self.hear(debit.replace(b"<IBAN>DE89370400440532013000</IBAN>", b"<Othr><Id>4400112233</Id></Othr>"))
         (line,) = self.ask("GET", "/lines")["items"]
-        self.ask("POST", f"/lines/{line['id']}/assign", {"to": ["a"]})
+        self.ask("POST", f"/lines/{line['id']}/assign", {"to": ["a"]}, 204)
         self.assertEqual(self.history("liabilities:payouts:USD", [-9, -8, 0], 840), [0, 1000, 1000])

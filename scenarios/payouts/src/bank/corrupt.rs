@@ -153,6 +153,7 @@ fn statement(account: Account, day: i64) -> String {
     let statement = Statement {
         account,
         number: 9_999,
+        day,
         opening: 1_000,
         closing: 1_500,
         payments: Vec::new(),

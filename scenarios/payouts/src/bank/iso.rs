@@ -154,14 +154,6 @@ impl<'a> Expected<'a> {
         let [street, postcode, region] = party.street;
         self.group(path, |it| {
             it.text("Nm", party.name);
-            if it.is_version_3 && it.has_sepa_characters {
-                it.leaf("PstlAdr/Ctry", party.country);
-                it.text("PstlAdr/AdrLine", street);
-                return it.text(
-                    "PstlAdr/AdrLine",
-                    format!("{postcode} {}", party.town).trim(),
-                );
-            }
             it.text("PstlAdr/StrtNm", street);
             it.text("PstlAdr/PstCd", postcode);
             it.text("PstlAdr/TwnNm", party.town);

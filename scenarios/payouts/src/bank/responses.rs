@@ -413,6 +413,12 @@ impl Bank {
         settled
             .retain(|id| model[*id].status == Status::Settled && !model.rail(*id).scheme.is_ach());
         if settled.is_empty() || draws.chance(0.1) {
+            if number.is_multiple_of(2) {
+                // A bank that cannot parse a file does not know its id.
+                let code = format!("UNREADABLE-{number}-FILE");
+                let text = xml::group_status("NOTPROVIDED", "RJCT", Some(&code), "");
+                return Message::new(text, Fact::Unknown(code));
+            }
             return Message::unknown_payment(&format!("OTHER-{number}-A1"));
         }
 

@@ -78,6 +78,7 @@ impl Bank {
         let statement = Statement {
             account,
             number: books.statements,
+            day: model.now / DAY,
             opening,
             closing: opening,
             payments: Vec::new(),

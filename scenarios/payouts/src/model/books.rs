@@ -12,6 +12,8 @@ pub(crate) type Balances = BTreeMap<String, i64>;
 pub(crate) struct Statement {
     pub account: Account,
     pub number: u32,
+    /// The booking date of its lines.
+    pub day: i64,
     pub opening: i64,
     pub closing: i64,
     /// The attempts that it shows as paid or returned.
@@ -80,6 +82,34 @@ impl Model {
 
         balances.retain(|_, amount| *amount != 0);
         balances
+    }
+
+    /// Returns the amounts that an attempt posts to the in-transit account by accounting date, or `None` unless
+    /// statements show all of its movements.
+    pub fn stated_movements(&self, id: AttemptId) -> Option<BTreeMap<i64, i64>> {
+        let attempt = &self[id];
+        let is_complete = match attempt.status {
+            Status::Settled => !attempt.reports.is_credited,
+            Status::Returned => attempt.reports.is_credited,
+            _ => false,
+        };
+        if !is_complete || !attempt.reports.is_debited {
+            return None;
+        }
+
+        let mut movements = BTreeMap::new();
+        for statement in self.statements.values() {
+            for (_, news) in statement.payments.iter().filter(|(paid, _)| *paid == id) {
+                let sign = if matches!(news, News::Returned(_)) {
+                    1
+                } else {
+                    -1
+                };
+                *movements.entry(statement.day).or_default() += sign * self.order(id).amount;
+            }
+        }
+        movements.retain(|_, amount| *amount != 0);
+        Some(movements)
     }
 
     /// Returns the amount that a source which cannot be overdrawn still has.

@@ -49,6 +49,7 @@ impl Workload {
         self.audit_inbox().await?;
         self.audit_findings().await?;
         self.audit_reconciliation().await?;
+        self.audit_dates().await?;
         self.audit_alarms().await?;
         let events = self.audit_events().await?;
         self.audit_webhooks(&events).await

@@ -6,6 +6,7 @@ mod audits;
 mod bank_steps;
 mod candidates;
 mod cases;
+mod dates;
 mod dialects;
 mod follow;
 mod lists;

@@ -10,6 +10,7 @@ use crate::{
     store::{self, Attempt, FileRow, Mark, Step, Waiting, kind, select_attempts},
     types::{FileState, FileVerdict, Format, Reason, RecallState, Scheme, Status, time},
 };
+use holdfast_banking::TimeOfDay;
 use holdfast_money::Date;
 use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
@@ -27,6 +28,13 @@ const MIN_LATE_AGE: i64 = 15 * 60;
 const MAX_ACH_TOTAL: i64 = 999_999_999_999;
 const MAX_TRACE: i64 = 9_999_999;
 const ACH_FILES_A_DAY: i64 = 36;
+
+/// Returns true if a file's date has passed at the bank. `apply` knows no time zones, so this adds the file's age in
+/// seconds to the bank's local time of its creation.
+fn is_late((day, created): (Date, TimeOfDay), age: i64, date: Date) -> bool {
+    let seconds = i64::from(created.hour) * 3_600 + i64::from(created.minute) * 60 + age;
+    age >= MIN_LATE_AGE && day.number() + seconds / DAY > date.number()
+}
 
 impl ApplyContext<'_, '_> {
     /// Reads a counter that resets to 0 each day.
@@ -282,12 +290,8 @@ impl ApplyContext<'_, '_> {
 
     /// Records a finding if a file is handed over after its date, which banks may reject.
     fn warn_if_late(&mut self, file: &FileRow) -> Result<(), SqlError> {
-        // `apply` knows no time zones, but the file has the bank's local time of its creation.
-        let (day, local) = file.leaving.local;
         let age = self.now - file.created;
-        let local_now =
-            day.number() * DAY + i64::from(local.hour) * 3_600 + i64::from(local.minute) * 60 + age;
-        if file.recalls.is_some() || age < MIN_LATE_AGE || local_now / DAY <= file.date().number() {
+        if file.recalls.is_some() || !is_late(file.leaving.local, age, file.date()) {
             return Ok(());
         }
 
@@ -515,5 +519,23 @@ impl ApplyContext<'_, '_> {
         attempt.more.recall = Some(RecallState::Requested);
         attempt.update(self.change)?;
         Ok(true)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_is_late_after_the_local_end_of_its_date() {
+        let monday = Date::new(2027, 1, 4).unwrap();
+        let at = |hour, minute| (monday, TimeOfDay { hour, minute });
+        let hours = |count: i64| count * 3_600;
+
+        assert!(!is_late(at(10, 0), hours(38) - 1, monday.plus(1)));
+        assert!(is_late(at(10, 0), hours(38), monday.plus(1)));
+        assert!(is_late(at(10, 0), hours(14), monday));
+        assert!(!is_late(at(23, 59), 120, monday));
+        assert!(is_late(at(23, 59), hours(1), monday));
     }
 }
