@@ -204,19 +204,19 @@ impl Workload {
         self.expect_in_outbox(&file, true)
     }
 
-    /// A file that leaves more than a day after its date has a finding.
+    /// A file that leaves after its date has a finding.
     async fn check_late_files(&mut self) -> Checked {
-        for (payout, delay) in [("DELAYED", 1), ("LATE", 2)] {
+        for (payout, hours) in [("DELAYED", 23), ("LATE", 25)] {
             self.set_outbox_down(true);
             let file = self.send_file(payout, "written").await?;
             let day = self.file_day(&file.id).await?;
-            self.set_time((day + delay) * DAY + 12 * HOUR);
+            self.set_time(day * DAY + hours * HOUR);
             self.set_outbox_down(false);
             self.await_status(&file.run.list, "sent").await?;
 
             let finding = format!("{} leaves late", file.id);
-            match delay {
-                1 => self.expect_no_finding(&finding).await?,
+            match hours {
+                ..24 => self.expect_no_finding(&finding).await?,
                 _ => self.await_finding(&finding).await?,
             }
         }

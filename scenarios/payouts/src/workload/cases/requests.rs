@@ -57,11 +57,13 @@ impl Workload {
         Ok(())
     }
 
-    /// A payout duplicates any earlier one that may be paid, if their reference has at least four digits.
+    /// A payout duplicates any earlier one that may be paid, if their reference has at least four digits or names a bill.
     async fn check_duplicates(&mut self) -> Checked {
         let orders = [
-            ("short-1", "Bill 123", 0),
-            ("short-2", "Bill 123", 0),
+            ("short-1", "Flat 123", 0),
+            ("short-2", "Flat 123", 0),
+            ("named-1", "Invoice 117", 0),
+            ("named-2", "Inv. 0117", 1),
             ("bill-1", "Bill 1234", 0),
             ("bill-2", "BILL-1234", 1),
             ("bill-3", "bill 12 34", 1),
