@@ -80,6 +80,7 @@ fn in_tables(planted: &Planted) -> Services {
             "invoices-upgrade",
             "bank",
             "payouts",
+            "payouts-upgrade",
         ])
 }
 
