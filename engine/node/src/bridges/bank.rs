@@ -1,7 +1,10 @@
 //! Connects the bank book to invoices, payouts and the ledger.
 
 use super::ledger_entries::{self, Entries};
-use holdfast_api::{Backend, Consistency, Planted, Problem, ProblemKind, launch::StartContext};
+use holdfast_api::{
+    Backend, Consistency, Planted, Problem, ProblemKind,
+    launch::{Launcher, StartContext, Step},
+};
 use holdfast_bank::{Bank, Books, Entry, Mutant, Position, participant::Participant};
 use holdfast_host::BoxFuture;
 use holdfast_ledger_service::api::{
@@ -35,15 +38,28 @@ pub(crate) fn tables(planted: &Planted) -> Bank {
     Bank::new(participants, mutant.or(planted.get()))
 }
 
-pub(crate) fn connect(context: &mut StartContext) {
-    if let Some(entries) = Entries::connect(context, "bank", CODE) {
-        let backend = context.backend();
-        let books: Arc<dyn Books> = Arc::new(Ledger { entries, backend });
-        context.add_part(period_checks(context.backend(), books.clone()));
-        context.setup.resources.insert(books);
+pub(crate) struct BankBridge {
+    /// Whether this node has a key for Stripe, whose balance is then reconciled too.
+    #[cfg(feature = "invoices")]
+    pub has_stripe_key: bool,
+}
+
+impl Launcher for BankBridge {
+    fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {
+        if let Some(entries) = Entries::connect(context, "bank", CODE) {
+            let books: Arc<dyn Books> = Arc::new(Ledger {
+                entries,
+                backend: context.backend(),
+                #[cfg(feature = "invoices")]
+                has_stripe_key: self.has_stripe_key,
+            });
+            context.add_part(period_checks(context.backend(), books.clone()));
+            context.setup.resources.insert(books);
+        }
+        let setup = &mut context.setup;
+        setup.resources.insert(tables(&setup.planted));
+        Box::pin(std::future::ready(Ok(())))
     }
-    let setup = &mut context.setup;
-    setup.resources.insert(tables(&setup.planted));
 }
 
 /// Lets the ledger ask the bank book what is unfinished before it closes a period.
@@ -57,6 +73,8 @@ fn period_checks(backend: Arc<Backend>, books: Arc<dyn Books>) -> PeriodChecks {
 struct Ledger {
     entries: Entries,
     backend: Arc<Backend>,
+    #[cfg(feature = "invoices")]
+    has_stripe_key: bool,
 }
 
 impl Ledger {
@@ -121,7 +139,9 @@ impl Books for Ledger {
             #[cfg(feature = "payouts")]
             positions.extend(holdfast_payouts::positions(&self.backend).await?);
             #[cfg(feature = "invoices")]
-            positions.extend(holdfast_invoices::api::positions(&self.backend).await?);
+            positions.extend(
+                holdfast_invoices::api::positions(&self.backend, self.has_stripe_key).await?,
+            );
             Ok(positions)
         })
     }

@@ -197,7 +197,10 @@ impl EngineConfig {
             #[cfg(feature = "crawl")]
             Arc::new(self.crawl.clone()),
             #[cfg(feature = "bank")]
-            Arc::new(Bridge(bank::connect)),
+            Arc::new(bank::BankBridge {
+                #[cfg(feature = "invoices")]
+                has_stripe_key: self.invoices.stripe_key.is_some(),
+            }),
             #[cfg(feature = "bank")]
             Arc::new(holdfast_bank::BankLauncher),
             #[cfg(feature = "invoices")]

@@ -51,6 +51,8 @@ pub struct Position {
     pub currency: Currency,
     /// Debits minus credits.
     pub amount: i64,
+    /// Whether the records could not all be read, so that an equal balance proves nothing.
+    pub is_incomplete: bool,
 }
 
 /// The number of consecutive runs of this node's worker that have failed.

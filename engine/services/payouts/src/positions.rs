@@ -49,6 +49,7 @@ fn in_transit(tables: Reader<'_>) -> Result<Vec<Position>, SqlError> {
             source: "payouts that no statement shows yet",
             currency: terms.currency,
             amount,
+            is_incomplete: false,
         });
     }
     Ok(positions)

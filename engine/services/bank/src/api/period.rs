@@ -36,11 +36,14 @@ pub async fn unfinished(
             row.account, row.gap, row.currency
         )
     }));
-    let differences = comparison
-        .balances
-        .iter()
-        .filter(|row| row.ledger != row.expected);
+    let differences = comparison.balances.iter().filter(|row| !row.agrees());
     findings.extend(differences.map(|row| {
+        if row.is_incomplete {
+            return format!(
+                "{} cannot be compared with {}",
+                row.ledger_account, row.source
+            );
+        }
         format!(
             "{} has {} {}, and differs from {}: {}",
             row.ledger_account, row.ledger, row.currency, row.source, row.expected

@@ -62,6 +62,15 @@ pub struct BankComparison {
     pub source: String,
     /// The balance according to those records.
     pub expected: Number,
+    /// Whether those records could not all be read. The balance then does not count as agreeing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_incomplete: bool,
+}
+
+impl BankComparison {
+    pub(super) fn agrees(&self) -> bool {
+        self.ledger == self.expected && !self.is_incomplete
+    }
 }
 
 /// The balances of an account according to the tables.
@@ -124,6 +133,7 @@ async fn compare(books: &dyn Books, position: crate::Position) -> Result<BankCom
         currency,
         source: position.source.to_owned(),
         expected: currency.major(position.amount),
+        is_incomplete: position.is_incomplete,
     })
 }
 
@@ -155,6 +165,7 @@ pub(super) async fn reconciliation(
             source,
             currency,
             amount,
+            is_incomplete: false,
         };
         positions.extend([
             position(
@@ -197,8 +208,7 @@ pub(super) async fn reconciliation(
 
     let is_complete =
         |account: &BankStatements| account.gap == Number::ZERO && account.possible_duplicates == 0;
-    let is_equal = |balance: &BankComparison| balance.ledger == balance.expected;
-    let agrees = accounts.iter().all(is_complete) && balances.iter().all(is_equal);
+    let agrees = accounts.iter().all(is_complete) && balances.iter().all(BankComparison::agrees);
     Ok(BankReconciliation {
         agrees,
         accounts,
@@ -234,7 +244,9 @@ impl BankReconciliation {
         let names = self.balances.iter().map(|row| row.ledger_account.len());
         let width = names.max().unwrap_or(0);
         for row in &self.balances {
-            let verdict = if row.ledger == row.expected {
+            let verdict = if row.is_incomplete {
+                format!("cannot be compared with {}", row.source)
+            } else if row.agrees() {
                 format!("agrees with {}", row.source)
             } else {
                 format!("differs from {}: {}", row.source, row.expected)

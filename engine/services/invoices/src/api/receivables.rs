@@ -301,7 +301,7 @@ fn show_report(report: &ReceivablesReport) -> String {
 /// # Errors
 /// The tables cannot be read.
 #[doc(hidden)]
-pub async fn positions(backend: &Backend) -> Result<Vec<Position>, Problem> {
+pub async fn positions(backend: &Backend, has_stripe_key: bool) -> Result<Vec<Position>, Problem> {
     let read = |tables: Reader<'_>, first: i64, last: i64| {
         let sql = "SELECT summary -> 'currency', sum(open) FROM invoices WHERE place BETWEEN ?1 AND ?2 GROUP BY 1";
         tables.all(sql, [first, last], |row| {
@@ -316,11 +316,16 @@ pub async fn positions(backend: &Backend) -> Result<Vec<Position>, Problem> {
             source: "open invoices",
             currency,
             amount: 0,
+            is_incomplete: false,
         });
         position.amount = position.amount.saturating_add(open);
     };
     // Reading the Stripe account may pay invoices, so it comes first.
-    let stripe = super::stripe_account::Balances::read(backend).await?;
+    let stripe = if has_stripe_key {
+        super::stripe_account::Balances::read(backend).await?
+    } else {
+        None
+    };
     wait_until_booked(backend).await?;
     scan(backend, Consistency::Stale, Source::Invoices, read, visit).await?;
     let at_stripe = stripe.map(|stripe| stripe.positions(positions.values().map(|it| it.currency)));

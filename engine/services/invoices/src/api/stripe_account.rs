@@ -230,6 +230,7 @@ impl Balances {
             source,
             currency,
             amount,
+            is_incomplete: !self.is_current,
         };
         self.sums.into_iter().map(position).collect()
     }
