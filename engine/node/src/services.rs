@@ -77,6 +77,8 @@ fn in_tables(planted: &Planted) -> Services {
             "links",
             "invoices",
             "invoices-upgrade",
+            "invoices-settlement",
+            "ledger-rates",
             "bank",
             "payouts",
         ])

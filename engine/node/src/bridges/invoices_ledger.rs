@@ -1,9 +1,11 @@
 //! Books invoice entries in the ledger.
 
 use super::ledger_entries::{self, Entries};
-use holdfast_api::{Problem, launch::StartContext};
+use holdfast_api::{Backend, Problem, launch::StartContext};
 use holdfast_host::BoxFuture;
 use holdfast_invoices::{Books, NotBooked, types::Entry};
+use holdfast_ledger_service::api::FixedValues;
+use holdfast_money::Date;
 use std::{collections::BTreeMap, sync::Arc};
 
 /// The ledger code of this service's accounts and transfers: the UNTDID 1001 code for a commercial invoice.
@@ -13,6 +15,21 @@ pub(crate) fn connect(context: &mut StartContext) {
     if let Some(entries) = Entries::connect(context, "invoices", CODE) {
         let books: Arc<dyn Books> = Arc::new(Ledger(entries));
         context.setup.resources.insert(books);
+        let taxes: Box<dyn FixedValues> = Box::new(Taxes);
+        context.add_part(taxes);
+    }
+}
+
+/// Gives the ledger's reports in the home currency the amounts of the tax report.
+struct Taxes;
+
+impl FixedValues for Taxes {
+    fn until<'a>(
+        &'a self,
+        backend: &'a Backend,
+        until: Date,
+    ) -> BoxFuture<'a, Result<BTreeMap<String, [i128; 2]>, Problem>> {
+        Box::pin(holdfast_invoices::api::tax_values(backend, until))
     }
 }
 

@@ -83,6 +83,26 @@ fn the_month_end_adds_up() {
 }
 
 #[test]
+fn a_closed_period_does_not_change() {
+    SCRIPTS.run("corrections.ClosedPeriods", &[], &[], None);
+}
+
+#[test]
+fn a_line_is_credited_for_at_most_what_was_billed() {
+    SCRIPTS.run("corrections.CreditedLines", &[], &[], None);
+}
+
+#[test]
+fn invoices_are_paid_in_other_currencies() {
+    SCRIPTS.run("currencies.Payments", &[], &[], None);
+}
+
+#[test]
+fn reports_are_in_the_home_currency() {
+    SCRIPTS.run("currencies.Reports", &[], &[], None);
+}
+
+#[test]
 fn the_page_is_used_in_a_browser() {
     SCRIPTS.run(
         "outside.Browser",

@@ -13,6 +13,28 @@ use super::{
 };
 use serde_json::{Value, json};
 
+/// A credit for one line of an invoice.
+#[derive(Clone)]
+pub struct LineCredit {
+    index: usize,
+    /// The quantity, unless the credit has a price of its own.
+    quantity: Option<i64>,
+    amount: i64,
+}
+
+/// Returns whether the credits for a line stay within its quantity and, if one has its own price, within its amount.
+fn fits_line(document: &Document, index: usize, credits: &[&LineCredit]) -> bool {
+    let line = &document.amounts.lines[index];
+    let credits = || credits.iter().filter(|credit| credit.index == index);
+    let within = |sum: i64, billed: i64| sum <= billed.max(0) && (billed >= 0 || sum >= billed);
+    let billed = part_of_line(document, line, &json!({})).map_or(line.amount(), |all| all.amount());
+    within(
+        credits().filter_map(|credit| credit.quantity).sum(),
+        line.quantity,
+    ) && (credits().all(|credit| credit.quantity.is_some())
+        || within(credits().map(|credit| credit.amount).sum(), billed))
+}
+
 /// Returns the amount including VAT that has not been credited.
 fn creditable(invoice: &Invoice) -> i64 {
     invoice
@@ -132,9 +154,10 @@ impl Model {
         let lines = items(&request["lines"])
             .iter()
             .map(|line| self.credit_line(document, line));
-        let lines = lines.collect::<Predicted<_>>()?;
+        let (lines, credits): (Vec<_>, Vec<_>) = lines.collect::<Predicted<_>>()?;
 
-        let note = self.issue_credit(index, request, lines)?;
+        let credits = credits.into_iter().flatten().collect();
+        let note = self.issue_credit(index, request, lines, credits)?;
         if request["send"] == true {
             self.send(note, &Value::Null)?;
         }
@@ -149,31 +172,38 @@ impl Model {
         )
     }
 
-    fn credit_line(&self, document: &Document, request: &Value) -> Predicted<Line> {
+    fn credit_line(
+        &self,
+        document: &Document,
+        request: &Value,
+    ) -> Predicted<(Line, Option<LineCredit>)> {
         let lines = &document.amounts.lines;
+        let part_of = |index: usize| {
+            let line = lines.get(index).ok_or(invalid("the line does not exist"))?;
+            let part = part_of_line(document, line, request)?;
+            let credit = LineCredit {
+                index,
+                quantity: request["price"].is_null().then_some(part.quantity),
+                amount: part.amount(),
+            };
+            Ok((part, Some(credit)))
+        };
         if let Some(position) = request["line"].as_u64() {
-            let line = position
-                .checked_sub(1)
-                .and_then(|index| lines.get(index as usize));
-            return part_of_line(
-                document,
-                line.ok_or(invalid("the line does not exist"))?,
-                request,
-            );
+            return part_of((position as usize).wrapping_sub(1));
         }
 
         let name = text(&request["name"]);
         let product = request["product"].as_str();
-        let is_named = |line: &&Line| match product {
+        let is_named = |line: &Line| match product {
             Some(_) => line.product.as_deref() == product,
             None => line
                 .name
                 .as_ref()
                 .is_some_and(|own| own.eq_ignore_ascii_case(name)),
         };
-        match Vec::from_iter(lines.iter().filter(is_named))[..] {
+        match Vec::from_iter((0..lines.len()).filter(|index| is_named(&lines[*index])))[..] {
             [] => {}
-            [line] => return part_of_line(document, line, request),
+            [index] => return part_of(index),
             _ => return Err(invalid("several lines have this name")),
         }
 
@@ -183,7 +213,7 @@ impl Model {
             [only] if request["tax"].is_null() => *only,
             _ => self.rate(&request["tax"], self.today)?,
         };
-        Ok(Line::new(ONE, price, rate, &document.currency))
+        Ok((Line::new(ONE, price, rate, &document.currency), None))
     }
 
     /// Issues a credit note. Changes nothing if it is rejected.
@@ -192,6 +222,7 @@ impl Model {
         index: usize,
         request: &Value,
         lines: Vec<Line>,
+        credits: Vec<LineCredit>,
     ) -> Predicted<usize> {
         let invoice = &self.invoices[index];
         let original = &invoice.document;
@@ -221,10 +252,17 @@ impl Model {
             json!({"number": invoice.number, "issue_date": date(original.issue_date)});
         let series = request["series"].as_str().unwrap_or("credit-note");
         self.check_issuable(&document, series)?;
+        let all = Vec::from_iter(invoice.line_credits.iter().chain(&credits));
+        let fits = |credit: &LineCredit| fits_line(original, credit.index, &all);
+        require(
+            credits.iter().all(fits),
+            conflict("less of the line was billed"),
+        )?;
         let number = self.take_number(series, day)?;
 
         let postings = sale(&document, -1);
         let invoice = &mut self.invoices[index];
+        invoice.line_credits.extend(credits);
         invoice.credited += document.amounts.payable();
         for (rate, subtotal) in &document.amounts.subtotals {
             let left = invoice.creditable.entry(*rate).or_default();

@@ -79,6 +79,8 @@ pub struct Invoice {
     pub written_off: i64,
     /// The amounts that have not been credited.
     pub creditable: BTreeMap<Rate, Subtotal>,
+    /// The credits for single lines.
+    pub line_credits: Vec<super::credit::LineCredit>,
     pub sent_on: Option<Day>,
     pub sent_to: Vec<String>,
     pub reminders: i64,

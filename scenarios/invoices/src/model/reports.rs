@@ -62,7 +62,9 @@ impl Invoice {
         let count = |day: Day| i64::from(period.contains(&day));
         let mut entries = self.entries.iter();
         let voided = entries.find(|entry| self.events[entry.version - 1].kind == "invoice.voided");
+        let mut subtotals = self.document.amounts.subtotals.values();
         match self.status {
+            _ if subtotals.all(|subtotal| (subtotal.net, subtotal.tax) == (0, 0)) => 0,
             "draft" => 0,
             "issued" => -count(issued),
             "void" => count(issued) - count(voided.map_or(issued, |entry| entry.day)),

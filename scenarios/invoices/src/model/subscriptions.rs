@@ -311,6 +311,6 @@ impl Model {
             .iter()
             .map(|line| Line::flat(-line.amount(), line.rate, currency));
         self.check_creditable(index)?;
-        self.issue_credit(index, &json!({"id": id}), lines.collect())
+        self.issue_credit(index, &json!({"id": id}), lines.collect(), Vec::new())
     }
 }

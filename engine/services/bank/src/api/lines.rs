@@ -142,6 +142,10 @@ pub struct BookAssignRequest {
     /// Invoice ids or numbers. Each receives its outstanding amount, and the last receives the remainder.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub invoices: Vec<String>,
+    /// The amount that the line settles of invoices in another currency, in theirs. Defaults to all that is outstanding,
+    /// if the line is within 5 % of its value.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub settles: Option<Number>,
     /// Payouts, or one payment file. Their amounts must add up to the line's.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub payouts: Vec<String>,
@@ -203,8 +207,15 @@ async fn change(context: RequestContext<'_>, change: Change) -> HandlerResult<Bo
 
 async fn assign(
     context: RequestContext<'_>,
-    request: BookAssignRequest,
+    mut request: BookAssignRequest,
 ) -> HandlerResult<BookLine> {
+    if let Some(amount) = request.settles {
+        if request.invoices.is_empty() {
+            return Err(Problem::bad_request("`settles` needs `invoices`"));
+        }
+        // The bank book passes items to their service without reading them.
+        request.invoices.push(format!("settles:{amount}"));
+    }
     let line = request.line;
     let target = match (request.invoices, request.payouts, request.ledger_account) {
         (items, payouts, None) if !items.is_empty() && payouts.is_empty() => {

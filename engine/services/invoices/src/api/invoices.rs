@@ -2,7 +2,7 @@
 
 use super::{Need, OF_CHANGES, OF_READS, READS, WRITES, propose, read, read_back, require, show};
 use crate::{
-    command::{Applied, Order, not_found},
+    command::{Applied, Order, Outcome, not_found},
     store::{self, Placed},
     types::{CreditRequest, Draft, Invoice, PayRequest, check_mail, check_own_id},
 };
@@ -32,6 +32,15 @@ pub(super) async fn change(
     order: Order,
 ) -> Result<Answer<Invoice>, Problem> {
     let (outcome, is_replayed) = propose(asked, order).await?;
+    respond(asked, outcome, is_replayed).await
+}
+
+/// Responds with the invoice that a command created or changed.
+pub(super) async fn respond(
+    asked: &RequestContext<'_>,
+    outcome: Outcome,
+    is_replayed: bool,
+) -> Result<Answer<Invoice>, Problem> {
     let invoice = read_back(asked.backend, move |tables| {
         whole(
             tables,
@@ -50,7 +59,11 @@ fn proposing<'a, Q: Send + 'a>(
 }
 
 /// Describes a write operation whose response is an invoice.
-const fn changing<T: Typed>(method: Method, id: &'static str, summary: &'static str) -> Operation {
+pub(super) const fn changing<T: Typed>(
+    method: Method,
+    id: &'static str,
+    summary: &'static str,
+) -> Operation {
     let reply = Reply::json::<T::Reply>("The document and its state.");
     Operation::change::<T>(method, id, WRITES, summary, reply).refusing(OF_CHANGES)
 }
@@ -121,7 +134,7 @@ fn checked(asked: &RequestContext<'_>, mut draft: Draft) -> Result<Draft, Proble
     require(asked, &[(draft.send, Need::Mail)]).map(|()| draft)
 }
 
-fn payment(request: PayRequest) -> Result<PayRequest, Problem> {
+pub(super) fn payment(request: PayRequest) -> Result<PayRequest, Problem> {
     request
         .id
         .as_deref()
@@ -158,9 +171,10 @@ fn sending(
     }
 }
 
-fn crediting(asked: &RequestContext<'_>, request: CreditRequest) -> Result<Order, Problem> {
+async fn credit(context: RequestContext<'_>, request: CreditRequest) -> HandlerResult<Invoice> {
     request.check().map_err(Problem::bad_request)?;
-    require(asked, &[(request.send, Need::Mail)]).map(|()| Order::Credit(request))
+    require(&context, &[(request.send, Need::Mail)])?;
+    super::payments::credit(&context, request).await
 }
 
 operations! {
@@ -199,7 +213,7 @@ operations! {
             "Charge the outstanding amount through the payment provider; `prove` and webhooks report the result")
             .verb("collect", &[]), show: row;
 
-    Credit: CreditRequest => Invoice, at "/v1/invoices/{invoice}/credit-notes", by proposing(crediting),
+    Credit: CreditRequest => Invoice, at "/v1/invoices/{invoice}/credit-notes", by credit,
         changing::<Self>(Method::POST, "invoicesCredit", "Issue a full or partial credit note for an invoice")
             .with_body::<Self>("The credit note.").verb("credit", &[("lines", "line")]), show: row;
 

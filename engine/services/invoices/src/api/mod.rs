@@ -4,9 +4,11 @@ mod bank;
 mod catalog;
 mod control;
 mod customer_credit;
+mod dates;
 mod files;
 mod invoices;
 mod lists;
+mod payments;
 mod proof;
 mod receivables;
 mod report;
@@ -45,10 +47,11 @@ pub use stripe_payments::{
     StripeDismissal, StripePayment, StripePayments, StripePaymentsRequest,
 };
 pub use subscriptions::{Cancel, CancelRequest, Change, GetSubscription, Subscribe, Subscriptions};
-pub use taxes::{TaxAccount, TaxReport, TaxRow, Taxes, TaxesRequest};
+pub use taxes::{TaxAccount, TaxReport, TaxRow, Taxes, TaxesRequest, tax_values};
 
 use crate::{
     Invoices, Outside,
+    apply::Settlements,
     command::{Applied, Command, Order, Outcome, separated},
     upgrade::Upgrade,
 };
@@ -60,6 +63,7 @@ use holdfast_api::{
     typed_paths,
 };
 use holdfast_tables::Reader;
+use payments::{PayInCurrency, RefundInCurrency};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -72,6 +76,9 @@ const DEFINITION: Service = Service {
     paths: &joined::<{ TYPED.len() + files::PATHS.len() }>(TYPED, files::PATHS),
     foreign: stripe::STRIPE,
     tables: Some(|services, planted| {
+        let services = services.with(Settlements {
+            mutant: planted.get(),
+        });
         services.with(Upgrade).with(Invoices {
             mutant: planted.get(),
         })
@@ -86,8 +93,8 @@ const TYPED: &[Path] = typed_paths!("invoices":
     Finalize;
     SendInvoice;
     Remind;
-    Pay;
-    Refund;
+    PayInCurrency;
+    RefundInCurrency;
     Collect;
     Credit;
     Void;

@@ -1,6 +1,6 @@
 //! Builds an invoice's audit trail and reconciles it with the ledger.
 
-use super::{InvoiceRequest, OF_READS, READS, outside, read, show};
+use super::{InvoiceRequest, OF_READS, READS, dates::DatedEntry, outside, read, show};
 use crate::{
     Books, NotBooked,
     apply::{Account, account},
@@ -9,6 +9,7 @@ use crate::{
     types::{Entry, Event, Payment, Summary, Task, TaskState, Work},
 };
 use holdfast_api::{Answer, HandlerResult, RequestContext, operations, table::Operation};
+use holdfast_ledger_state::Periods;
 use holdfast_tables::Reader;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -50,7 +51,7 @@ pub struct ProvenEntry {
     pub id: String,
     /// The state of the booking task.
     pub state: TaskState,
-    /// The reason why the task is waiting.
+    /// The reason why the task is waiting, or why the entry has another date than its document or payment.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
     /// The entry.
@@ -66,6 +67,7 @@ impl Proof {
             invoice = store::find(tables, &format!("id:{id}"))?;
         }
         let notes = store::credit_notes(tables, &invoice.summary.id)?;
+        let periods = Periods::read(tables)?;
         let (mut entries, mut tasks, mut under_way) = (Vec::new(), Vec::new(), 0);
         for place in [&invoice].into_iter().chain(&notes).map(|one| one.place) {
             for store::TaskRow { task, .. } in store::tasks(tables, place)? {
@@ -78,11 +80,20 @@ impl Proof {
                         work: Work::Entry(entry),
                         ..
                     } => {
-                        entries.push(ProvenEntry {
+                        let dated = DatedEntry {
                             id,
                             state,
-                            reason,
-                            entry,
+                            date: entry.date,
+                        };
+                        let date = dated.accounting_date(&periods)?;
+                        let moved = (date != dated.date).then(|| {
+                            format!("moved from {}, which is in a closed period", dated.date)
+                        });
+                        entries.push(ProvenEntry {
+                            id: dated.id,
+                            state,
+                            reason: reason.or(moved),
+                            entry: Entry { date, ..entry },
                             booked: BTreeMap::new(),
                         });
                     }

@@ -2,6 +2,7 @@
 
 use super::{
     OF_READS, READS,
+    dates::{BOOKING_TIMEOUT, DatedEntry, POLL_INTERVAL, wait_until_decided},
     report::{Source, decimal, scan, table},
 };
 use crate::{
@@ -16,18 +17,16 @@ use holdfast_api::{
 };
 use holdfast_bank::Position;
 use holdfast_invoice::{Currency, Date};
+use holdfast_ledger_state::Periods;
 use holdfast_tables::{Reader, SqlError, params};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
 
 /// The number of customers after which a report is continued by another request.
 const MAX_CUSTOMERS: usize = 20_000;
 /// The number of invoices decoded per read.
 const BATCH: usize = 1_000;
-/// Longer than the lease that a crashed leader may hold on an entry.
-const BOOKING_TIMEOUT: Duration = Duration::from_secs(6);
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A request for the receivables by age.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -169,7 +168,7 @@ fn aged(customer: Option<&String>, sums: Sums) -> AgedAmounts {
     }
 }
 
-/// Adds up the entries until `as_of`. Returns the balances other than 0, by the row id of their invoice.
+/// Adds up the entries whose accounting date is until `as_of`. Returns the balances other than 0, by the row id of their invoice.
 ///
 /// Entries never change, so the result is a consistent snapshot although it takes many reads.
 async fn balances(
@@ -179,18 +178,32 @@ async fn balances(
 ) -> Result<Vec<(i64, Balance)>, Problem> {
     let customer = request.customer.clone();
     let read = move |tables: Reader<'_>, first: i64, last: i64| {
-        let sql = r#"SELECT place,
+        let sql = r#"SELECT body ->> 'id', body -> 'state', body -> '$.work.entry.date', place,
                 ifnull(body ->> ('$.work.entry.postings."assets:receivable:' || (body ->> '$.work.entry.currency') || '"'), 0),
                 -ifnull(body ->> ('$.work.entry.postings."liabilities:customer-credit:' || (body ->> '$.work.entry.currency') || '"'), 0)
             FROM invoices_tasks
             WHERE id BETWEEN ?1 AND ?2 AND body ->> '$.work.entry.date' <= ?3
                 AND (?4 IS NULL OR body ->> '$.work.entry.customer' = ?4)"#;
-        tables.all(
+        let periods = Periods::read(tables)?;
+        let rows = tables.all(
             sql,
             params![first, last, as_of.to_string(), customer],
-            |row| Ok((row.get(0)?, row.get(1)?, row.get(2)?)),
-        )
+            |row| {
+                Ok((
+                    DatedEntry::from_row(row)?,
+                    (row.get(3)?, row.get(4)?, row.get(5)?),
+                ))
+            },
+        )?;
+        let mut changes = Vec::new();
+        for (entry, change) in rows {
+            if entry.accounting_date(&periods)? <= as_of {
+                changes.push(change);
+            }
+        }
+        Ok(changes)
     };
+    wait_until_decided(backend, request.consistency, ..=as_of).await?;
 
     let mut balances = BTreeMap::<i64, Balance>::new();
     let visit = |(place, open, credit): (i64, i64, i64)| {

@@ -2,20 +2,28 @@
 
 use super::{
     OF_READS, READS,
+    dates::{DatedEntry, wait_until_decided},
     report::{Source, decimal, scan, table},
 };
 use crate::{
-    store::{self, column, word},
-    types::{Entry, Status, Summary},
+    apply::tax_postings,
+    command::{Applied, CommandError, separated},
+    store::{self, FullDocument, Placed, column, word},
+    types::{Entry, EventKind, Status},
 };
 use holdfast_api::{
-    Answer, Consistency, HandlerResult, Problem, RequestContext, operations, table::Operation,
+    Answer, Backend, Consistency, HandlerResult, Problem, RequestContext, operations,
+    table::Operation,
 };
-use holdfast_invoice::{Category, Currency, Date, Kind, Number, TaxTotal};
+use holdfast_invoice::{Category, Currency, Date, Number, TaxTotal};
+use holdfast_ledger_state::{
+    Periods, date_of,
+    rates::{Converter, require_home},
+};
 use holdfast_tables::{Reader, SqlError, params};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::RangeInclusive};
 
 /// A request for the taxes of a period.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -27,6 +35,9 @@ pub struct TaxesRequest {
     pub since: Date,
     /// The last day of the period.
     pub until: Date,
+    /// Converts all amounts to the ledger's home currency. A document that states its VAT in that currency keeps its rate.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub home: bool,
     /// `linearizable` sees every write acknowledged before the read began; `stale` reads the node's local state.
     #[serde(default)]
     pub consistency: Consistency,
@@ -93,115 +104,284 @@ operations! {
         show: show_report;
 }
 
-/// One document's contribution to a period.
+/// One document's contribution to a period, negative for a credit note or a void.
 struct Contribution {
     currency: Currency,
     country: String,
-    sign: i128,
-    taxes: Vec<TaxTotal>,
+    rates: Vec<TaxTotal>,
+    /// The tax by ledger account, with the index of its rate.
+    accounts: Vec<(String, usize, i64)>,
 }
 
-/// Returns the date of the entry that has voided an invoice, unless it had nothing to reverse.
-fn void_date(tables: Reader<'_>, place: i64) -> Result<Option<Date>, SqlError> {
-    let sql = "SELECT t.body -> '$.work.entry.date' FROM invoices_events e CROSS JOIN invoices_tasks t ON t.place = e.place
-               WHERE e.place = ?1 AND e.body ->> 'type' = 'invoice.voided'
-                   AND t.body ->> 'id' = 'invoice:' || (e.body ->> 'invoice') || ':' || (e.body ->> 'version')";
-    tables.first(sql, [place], store::body)
+/// Returns how often a period counts a document: 1, 0 or -1. A document counts on the accounting date of its entry.
+fn weight(
+    tables: Reader<'_>,
+    periods: &Periods<'_>,
+    Placed { place, summary }: &Placed,
+    days: &RangeInclusive<Date>,
+) -> Result<i64, SqlError> {
+    let count = |invoice: i64, event: EventKind, detail: Option<&str>| {
+        let mut date = summary.issue_date;
+        let may_differ = event == EventKind::Voided || periods.closed_until >= Some(date);
+        if may_differ && let Some(entry) = DatedEntry::of_event(tables, invoice, event, detail)? {
+            date = entry.accounting_date(periods)?;
+        }
+        Ok::<_, SqlError>(i64::from(days.contains(&date)))
+    };
+
+    if let Some(corrected) = &summary.corrects {
+        let sql = "SELECT place FROM invoices WHERE id = ?1";
+        let invoice = tables.one(sql, [corrected], |row| row.get(0))?;
+        return Ok(-count(
+            invoice,
+            EventKind::Credited,
+            summary.number.as_deref(),
+        )?);
+    }
+    let issued = count(*place, EventKind::Finalized, None)?;
+    if summary.status == Status::Void {
+        return Ok(issued - count(*place, EventKind::Voided, None)?);
+    }
+    Ok(issued)
 }
 
-fn contributions(
+/// Reads the documents in a range of row ids that count in a period, each with its sign.
+fn documents(
     tables: Reader<'_>,
     [first, last]: [i64; 2],
-    [since, until]: [Date; 2],
-) -> Result<Vec<Contribution>, SqlError> {
-    let sql =
-        "SELECT place, summary FROM invoices WHERE place BETWEEN ?1 AND ?2 AND status <> 'draft'
-                   AND (status = 'void' OR summary ->> 'issue_date' BETWEEN ?3 AND ?4)";
-    let values = params![first, last, since.to_string(), until.to_string()];
-    let count = |date: Date| i128::from((since..=until).contains(&date));
+    days: &RangeInclusive<Date>,
+    other_than: Option<Currency>,
+) -> Result<Vec<(FullDocument, i64)>, SqlError> {
+    let periods = Periods::read(tables)?;
+    // An older document may have been booked in the period, if its own was closed.
+    let sql = "SELECT place, summary FROM invoices
+               WHERE place BETWEEN ?1 AND ?2 AND status <> 'draft' AND summary ->> 'issue_date' <= ?4
+                   AND (status = 'void' OR summary ->> 'issue_date' >= ?3 OR summary ->> 'issue_date' <= ?5)
+                   AND summary ->> 'currency' IS NOT ?6";
+    let [since, until] = [days.start(), days.end()].map(Date::to_string);
+    let closed = periods.closed_until.as_ref().map(Date::to_string);
+    let values = params![
+        first,
+        last,
+        since,
+        until,
+        closed,
+        other_than.map(Currency::code)
+    ];
 
-    let mut contributions = Vec::new();
+    let mut documents = Vec::new();
     for invoice in tables.all(sql, values, store::placed)? {
-        let Summary {
-            kind,
-            status,
-            issue_date,
-            currency,
-            ..
-        } = invoice.summary;
-        let sign = match (kind, status) {
-            (Kind::CreditNote, _) => -1,
-            (_, Status::Void) => {
-                count(issue_date) - count(void_date(tables, invoice.place)?.unwrap_or(issue_date))
-            }
-            _ => 1,
-        };
+        let sign = weight(tables, &periods, &invoice, days)?;
         if sign == 0 {
             continue;
         }
-
-        let sql = "SELECT coalesce(document ->> '$.delivery_address.country', document ->> '$.buyer.address.country', ''),
-                       document -> 'taxes'
-                   FROM invoices_documents WHERE place = ?1";
-        let (country, taxes) = tables.one(sql, [invoice.place], |row| {
-            Ok((row.get(0)?, column(row, 1)?))
-        })?;
-        contributions.push(Contribution {
-            currency,
-            country,
-            sign,
-            taxes,
-        });
+        // A document without amounts has no entry that could be moved, and must not add a row to a closed period.
+        let document = store::full_document(tables, invoice.place)?;
+        if document
+            .taxes
+            .iter()
+            .any(|total| (total.taxable, total.amount) != (0, 0))
+        {
+            documents.push((document, sign));
+        }
     }
-    Ok(contributions)
+    Ok(documents)
 }
 
-async fn rates(
-    context: &RequestContext<'_>,
+impl Contribution {
+    fn new(document: &FullDocument, sign: i64) -> Contribution {
+        let address = document.delivery_address.as_ref();
+        let mut accounts = Vec::new();
+        let mut rates = document.taxes.clone();
+        for (index, total) in rates.iter_mut().enumerate() {
+            let postings = tax_postings(document, total).into_iter();
+            let postings = postings.filter(|(_, amount)| *amount != 0);
+            accounts.extend(postings.map(|(account, debit)| (account, index, -sign * debit)));
+            total.taxable *= sign;
+            total.amount *= sign;
+        }
+        Contribution {
+            currency: document.currency,
+            country: address.unwrap_or(&document.buyer.address).country.clone(),
+            rates,
+            accounts,
+        }
+    }
+
+    /// Converts the amounts. The tax is converted as a whole, as the document states it, and the largest part takes the
+    /// rounding difference.
+    fn convert(mut self, converter: Converter) -> Applied<Contribution> {
+        let mut rest = converter.convert(self.rates.iter().map(|total| total.amount).sum())?;
+        for (_, _, amount) in &mut self.accounts {
+            *amount = converter.convert(*amount)?;
+            rest -= *amount;
+        }
+        if let Some((_, _, amount)) = self
+            .accounts
+            .iter_mut()
+            .max_by_key(|(_, _, amount)| amount.abs())
+        {
+            *amount += rest;
+        }
+
+        for total in &mut self.rates {
+            total.taxable = converter.convert(total.taxable)?;
+            total.amount = 0;
+        }
+        for (_, index, amount) in &self.accounts {
+            self.rates[*index].amount += amount;
+        }
+        self.currency = converter.home;
+        Ok(self)
+    }
+}
+
+/// Returns the rate that a document states, or else the ledger's on the date of its invoice. A credit note and a void
+/// therefore take back exactly what the invoice has declared.
+fn converter(tables: Reader<'_>, document: &FullDocument, home: Currency) -> Applied<Converter> {
+    let from = document.currency;
+    if let Some((_, rate)) = document.supplement.exchange.filter(|(to, _)| *to == home) {
+        return Ok(Converter { from, home, rate });
+    }
+    let invoiced = document
+        .preceding
+        .as_ref()
+        .and_then(|invoice| invoice.issue_date);
+    Converter::on(tables, from, home, invoiced.unwrap_or(document.issue_date))
+}
+
+/// Scans the documents of a period. `read` turns each into a result, and the first rejection fails the scan.
+async fn scan_documents<T: Send + 'static>(
+    backend: &Backend,
+    (consistency, days): (Consistency, RangeInclusive<Date>),
+    other_than: Option<Currency>,
+    read: impl Fn(Reader<'_>, &FullDocument, i64) -> Applied<T> + Clone + Send + 'static,
+    mut visit: impl FnMut(T),
+) -> Result<(), Problem> {
+    let read_page = move |tables: Reader<'_>, first: i64, last: i64| {
+        let documents = documents(tables, [first, last], &days, other_than)?.into_iter();
+        documents
+            .map(|(document, sign)| separated(read(tables, &document, sign)))
+            .collect()
+    };
+    let mut rejection = None;
+    let visit = |result: Result<T, CommandError>| match result {
+        Ok(item) => visit(item),
+        Err(error) => rejection = rejection.take().or(Some(error)),
+    };
+    scan(backend, consistency, Source::Invoices, read_page, visit).await?;
+    rejection.map_or(Ok(()), |error| Err(error.into()))
+}
+
+/// Adds up the documents of a period by rate and by account, in the home currency if there is one.
+async fn from_documents(
+    backend: &Backend,
     request: &TaxesRequest,
-) -> Result<Vec<TaxRow>, Problem> {
-    let period = [request.since, request.until];
-    let read = move |tables: Reader<'_>, first: i64, last: i64| {
-        contributions(tables, [first, last], period)
+    home: Option<Currency>,
+) -> Result<(Vec<TaxRow>, Vec<TaxAccount>), Problem> {
+    let read = move |tables: Reader<'_>, document: &FullDocument, sign: i64| {
+        let contribution = Contribution::new(document, sign);
+        match home {
+            Some(home) => contribution.convert(converter(tables, document, home)?),
+            None => Ok(contribution),
+        }
     };
 
-    let mut sums = BTreeMap::new();
+    let mut rates = BTreeMap::new();
+    let mut accounts = AccountSums::new();
     let visit = |document: Contribution| {
-        for total in document.taxes {
+        for total in document.rates {
             let key = (
                 document.currency.code(),
                 document.country.clone(),
                 total.tax.category,
                 total.tax.percent.trimmed(),
             );
-            let (_, net, tax) = sums
+            let (_, net, tax) = rates
                 .entry(key)
                 .or_insert((document.currency, 0_i128, 0_i128));
-            *net += document.sign * i128::from(total.taxable);
-            *tax += document.sign * i128::from(total.amount);
+            *net += i128::from(total.taxable);
+            *tax += i128::from(total.amount);
+        }
+        for (account, _, amount) in document.accounts {
+            accounts.entry(account).or_insert((document.currency, 0)).1 += i128::from(amount);
         }
     };
-    scan(
-        context.backend,
-        request.consistency,
-        Source::Invoices,
+    let period = (request.consistency, request.since..=request.until);
+    scan_documents(backend, period, None, read, visit).await?;
+
+    let rates = rates.into_iter();
+    let rates = rates.map(
+        |((_, country, category, percent), (currency, net, tax))| TaxRow {
+            currency,
+            country,
+            category,
+            percent,
+            net: decimal(net, currency),
+            tax: decimal(tax, currency),
+        },
+    );
+    Ok((rates.collect(), account_rows(accounts)))
+}
+
+/// Returns the balances that invoices have given the tax accounts of foreign currencies until a day, each with its value
+/// in the home currency as the tax report has it. Debits are positive.
+///
+/// # Errors
+/// The tables cannot be read, or the home currency or a rate is missing.
+#[doc(hidden)]
+pub async fn tax_values(
+    backend: &Backend,
+    until: Date,
+) -> Result<BTreeMap<String, [i128; 2]>, Problem> {
+    let consistency = Consistency::Linearizable;
+    let home = super::read(backend, consistency, require_home).await?;
+    let read = move |tables: Reader<'_>, document: &FullDocument, sign: i64| {
+        let contribution = Contribution::new(document, sign);
+        let amounts = contribution.accounts.clone();
+        if amounts.is_empty() {
+            return Ok(Vec::new());
+        }
+        let values = contribution
+            .convert(converter(tables, document, home)?)?
+            .accounts;
+        let pairs = amounts.into_iter().zip(values);
+        Ok(Vec::from_iter(pairs.map(
+            |((account, _, amount), (_, _, value))| (account, amount, value),
+        )))
+    };
+
+    let mut sums = BTreeMap::<String, [i128; 2]>::new();
+    let visit = |accounts: Vec<(String, i64, i64)>| {
+        for (account, amount, value) in accounts {
+            let sums = sums.entry(account).or_default();
+            sums[0] -= i128::from(amount);
+            sums[1] -= i128::from(value);
+        }
+    };
+    scan_documents(
+        backend,
+        (consistency, date_of(0)..=until),
+        Some(home),
         read,
         visit,
     )
     .await?;
+    Ok(sums)
+}
 
-    let rows =
-        sums.into_iter().map(
-            |((_, country, category, percent), (currency, net, tax))| TaxRow {
-                currency,
-                country,
-                category,
-                percent,
-                net: decimal(net, currency),
-                tax: decimal(tax, currency),
-            },
-        );
-    Ok(rows.collect())
+/// The tax by account name, with its currency.
+type AccountSums = BTreeMap<String, (Currency, i128)>;
+
+fn account_rows(sums: AccountSums) -> Vec<TaxAccount> {
+    let rows = sums
+        .into_iter()
+        .map(|(account, (currency, tax))| TaxAccount {
+            account,
+            currency,
+            tax: decimal(tax, currency),
+        });
+    rows.collect()
 }
 
 /// Returns whether an account to which invoices are booked holds tax.
@@ -211,57 +391,60 @@ fn is_tax_account(name: &str) -> bool {
         && !matches!(parts.next(), Some("customer-credit" | "prepayments"))
 }
 
-async fn accounts(
-    context: &RequestContext<'_>,
+/// Adds up the entries of a period by account.
+async fn from_entries(
+    backend: &Backend,
     request: &TaxesRequest,
 ) -> Result<Vec<TaxAccount>, Problem> {
     let [since, until] = [request.since, request.until];
     let read = move |tables: Reader<'_>, first: i64, last: i64| {
-        let sql = "SELECT body -> '$.work.entry' FROM invoices_tasks
-                   WHERE id BETWEEN ?1 AND ?2 AND body ->> '$.work.entry.date' BETWEEN ?3 AND ?4";
-        tables.all(
-            sql,
-            params![first, last, since.to_string(), until.to_string()],
-            store::body::<Entry>,
-        )
+        let periods = Periods::read(tables)?;
+        let sql = "SELECT body ->> 'id', body -> 'state', body -> '$.work.entry.date', body -> '$.work.entry' FROM invoices_tasks
+                   WHERE id BETWEEN ?1 AND ?2 AND body ->> '$.work.entry.date' <= ?4
+                       AND (body ->> '$.work.entry.date' >= ?3 OR body ->> '$.work.entry.date' <= ?5)";
+        let closed = periods.closed_until.as_ref().map(Date::to_string);
+        let values = params![first, last, since.to_string(), until.to_string(), closed];
+        let entries = tables.all(sql, values, |row| {
+            let date = DatedEntry::from_row(row)?.accounting_date(&periods)?;
+            let is_in_period = (since..=until).contains(&date);
+            is_in_period.then(|| column::<Entry>(row, 3)).transpose()
+        })?;
+        Ok(Vec::from_iter(entries.into_iter().flatten()))
     };
 
-    let mut sums = BTreeMap::new();
+    let mut sums = AccountSums::new();
     let visit = |entry: Entry| {
         for (account, amount) in entry.postings {
             if is_tax_account(&account) {
-                sums.entry(account).or_insert((entry.currency, 0_i128)).1 -= i128::from(amount);
+                sums.entry(account).or_insert((entry.currency, 0)).1 -= i128::from(amount);
             }
         }
     };
-    scan(
-        context.backend,
-        request.consistency,
-        Source::Tasks,
-        read,
-        visit,
-    )
-    .await?;
-
-    let accounts = sums
-        .into_iter()
-        .map(|(account, (currency, tax))| TaxAccount {
-            account,
-            currency,
-            tax: decimal(tax, currency),
-        });
-    Ok(accounts.collect())
+    scan(backend, request.consistency, Source::Tasks, read, visit).await?;
+    Ok(account_rows(sums))
 }
 
 async fn taxes(context: RequestContext<'_>, request: TaxesRequest) -> HandlerResult<TaxReport> {
-    if request.until < request.since {
+    let backend = context.backend;
+    let [since, until] = [request.since, request.until];
+    if until < since {
         return Err(Problem::bad_request("`until` must not be before `since`"));
     }
+    wait_until_decided(backend, request.consistency, since..=until).await?;
+
+    let (rates, accounts) = if request.home {
+        // Only a document knows the rate of its tax.
+        let home = super::read(backend, request.consistency, require_home).await?;
+        from_documents(backend, &request, Some(home)).await?
+    } else {
+        let (rates, _) = from_documents(backend, &request, None).await?;
+        (rates, from_entries(backend, &request).await?)
+    };
     Ok(Answer::from(TaxReport {
-        since: request.since,
-        until: request.until,
-        rates: rates(&context, &request).await?,
-        accounts: accounts(&context, &request).await?,
+        since,
+        until,
+        rates,
+        accounts,
     }))
 }
 

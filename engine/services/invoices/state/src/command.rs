@@ -22,14 +22,16 @@ pub struct Command {
 }
 
 /// Serialises a field as a JSON string, because postcard cannot omit fields.
-mod as_json {
-    use super::{Deserialize, Deserializer, Order, Serializer, de, ser};
+pub(crate) mod as_json {
+    use super::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 
-    pub fn serialize<S: Serializer>(order: &Order, to: S) -> Result<S::Ok, S::Error> {
-        to.serialize_str(&serde_json::to_string(order).map_err(ser::Error::custom)?)
+    pub fn serialize<S: Serializer>(value: &impl Serialize, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_str(&serde_json::to_string(value).map_err(ser::Error::custom)?)
     }
 
-    pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Order, D::Error> {
+    pub fn deserialize<'de, D: Deserializer<'de>, T: de::DeserializeOwned>(
+        from: D,
+    ) -> Result<T, D::Error> {
         serde_json::from_str(&String::deserialize(from)?).map_err(de::Error::custom)
     }
 }

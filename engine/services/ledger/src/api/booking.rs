@@ -12,13 +12,10 @@ use holdfast_planted::planted;
 use std::collections::{BTreeMap, BTreeSet};
 use xxhash_rust::xxh3::xxh3_128;
 
+pub(super) use crate::journal::number_of;
+
 /// Maximum number of transfers per transaction.
 pub(super) const MAX_PARTS: usize = 4_000;
-
-/// Returns the transaction number, which all its transfers carry in `user_data_128`.
-pub(super) fn number_of(transaction: &str) -> u128 {
-    xxh3_128(format!("transaction {transaction}").as_bytes()).max(1)
-}
 
 /// Returns the number under which the description of a standalone transfer is stored.
 pub(super) fn number_of_transfer(transfer: u128) -> u128 {

@@ -6,16 +6,19 @@ mod batch;
 mod booking;
 mod changes;
 mod export;
+mod home_reports;
 mod journal;
 mod limits;
 mod money;
 mod number;
+mod rates;
 mod reports;
 mod reservations;
 mod statement;
 mod sums;
 mod transactions;
 mod transfers;
+mod translation;
 
 pub use account_name::{AccountName, account_ids};
 
@@ -48,6 +51,8 @@ pub use transfers::{
     GetTransfer, ReservationState, TransferKind, Transferred, Transfers, TransfersReply,
     TransfersRequest, Write, WriteRequest,
 };
+#[doc(hidden)]
+pub use translation::FixedValues;
 
 use crate::{Change, LedgerHandle, Whole, journal::DAY};
 use bytes::Bytes;
@@ -60,6 +65,8 @@ use holdfast_api::{
 use holdfast_host::Execution;
 use holdfast_ledger::Ledger;
 use holdfast_tables::{Reader, SqlError};
+use home_reports::{AnyBalanceSheet, AnyIncome, AnyTrialBalance};
+use rates::{DeleteRate, GetHomeCurrency, ListRates, SetHomeCurrency, SetRate};
 
 holdfast_api::export_service!(DEFINITION);
 
@@ -78,14 +85,18 @@ const DEFINITION: Service = Service {
         GetTransaction, BookAmounts;
         Reverse;
         Journal;
-        TrialBalanceReport;
-        BalanceSheetReport;
-        IncomeReport;
+        AnyTrialBalance;
+        AnyBalanceSheet;
+        AnyIncome;
         Close;
         ExportJournal;
+        GetHomeCurrency, SetHomeCurrency;
+        ListRates;
+        SetRate, DeleteRate;
     ),
     tables: Some(|services, _| {
         services
+            .with(crate::journal::rates::Rates)
             .with(crate::journal::Journal)
             .with(crate::journal::Batches)
             .coupled(&["journal", "journal-batches"])

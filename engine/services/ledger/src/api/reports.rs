@@ -38,24 +38,24 @@ const MAX_ENDINGS: u32 = 100;
 
 /// An account in a report, with its debits and credits up to the report date.
 #[derive(Clone, Debug)]
-struct Line {
-    id: u128,
-    name: String,
-    class: Option<Class>,
-    debits: u128,
-    credits: u128,
+pub(super) struct Line {
+    pub id: u128,
+    pub name: String,
+    pub class: Option<Class>,
+    pub debits: u128,
+    pub credits: u128,
 }
 
 /// The accounts of a ledger at a date.
-struct Books {
-    lines: Vec<Line>,
-    ledger: Option<u32>,
-    closed_until: Option<u32>,
+pub(super) struct Books {
+    pub lines: Vec<Line>,
+    pub ledger: Option<u32>,
+    pub closed_until: Option<u32>,
 }
 
 /// Reads a ledger's accounts as of the end of a day, by accounting date. Includes closing entries only if
 /// `with_endings` is true.
-async fn books(
+pub(super) async fn books(
     asked: &RequestContext<'_>,
     ledger: Option<u32>,
     until: Option<u32>,
@@ -273,6 +273,10 @@ async fn trial_balance(
 ) -> HandlerResult<WithCurrency<TrialBalanceReply>> {
     let until = day("date", request.date.as_deref())?;
     let books = books(&asked, request.ledger, until, true).await?;
+    Ok(Answer::from(trial_balance_of(&books)))
+}
+
+pub(super) fn trial_balance_of(books: &Books) -> WithCurrency<TrialBalanceReply> {
     let lines = books
         .lines
         .iter()
@@ -294,7 +298,7 @@ async fn trial_balance(
         accounts,
         closed_until: books.closed_until.map(date),
     };
-    Ok(Answer::from(WithCurrency::new(reply, books.ledger)))
+    WithCurrency::new(reply, books.ledger)
 }
 
 fn show_trial_balance(reply: &WithCurrency<TrialBalanceReply>) -> String {
@@ -402,17 +406,23 @@ async fn balance_sheet(
     request: ReportRequest,
 ) -> HandlerResult<WithCurrency<BalanceSheetReply>> {
     let until = day("date", request.date.as_deref())?;
-    let Books { lines, ledger, .. } = books(&asked, request.ledger, until, true).await?;
+    let books = books(&asked, request.ledger, until, true).await?;
+    Ok(Answer::from(balance_sheet_of(&books)))
+}
+
+pub(super) fn balance_sheet_of(
+    Books { lines, ledger, .. }: &Books,
+) -> WithCurrency<BalanceSheetReply> {
     let is_earned = |line: &&Line| matches!(line.class, Some(Class::Income | Class::Expense));
     let (debits, credits) = totals(lines.iter().filter(is_earned));
     let reply = BalanceSheetReply {
-        assets: Section::of(&lines, Some(Class::Asset)),
-        liabilities: Section::of(&lines, Some(Class::Liability)),
-        equity: Section::of(&lines, Some(Class::Equity)),
+        assets: Section::of(lines, Some(Class::Asset)),
+        liabilities: Section::of(lines, Some(Class::Liability)),
+        equity: Section::of(lines, Some(Class::Equity)),
         earnings: balance(None, debits, credits),
-        others: Section::of(&lines, None),
+        others: Section::of(lines, None),
     };
-    Ok(Answer::from(WithCurrency::new(reply, ledger)))
+    WithCurrency::new(reply, *ledger)
 }
 
 fn show_balance_sheet(reply: &WithCurrency<BalanceSheetReply>) -> String {
@@ -458,42 +468,50 @@ pub struct IncomeReply {
     pub others: Section,
 }
 
-async fn income(
-    asked: RequestContext<'_>,
-    request: IncomeRequest,
-) -> HandlerResult<WithCurrency<IncomeReply>> {
+/// Returns the day before the period of a request, and its last day.
+pub(super) fn income_period(
+    request: &IncomeRequest,
+) -> Result<(Option<u32>, Option<u32>), Problem> {
     let from = day("from", request.from.as_deref())?;
     let until = day("until", request.until.as_deref())?;
     if from.zip(until).is_some_and(|(from, until)| from > until) {
         return Err(Problem::bad_request("`from` must not be after `until`"));
     }
-    let Books {
-        mut lines, ledger, ..
-    } = books(&asked, request.ledger, until, false).await?;
     // Nothing can be booked before day 0.
-    if let Some(before) = from.and_then(|from| from.checked_sub(1)) {
-        let before = books(&asked, request.ledger, Some(before), false)
-            .await?
-            .lines;
+    Ok((from.and_then(|from| from.checked_sub(1)), until))
+}
+
+async fn income(
+    asked: RequestContext<'_>,
+    request: IncomeRequest,
+) -> HandlerResult<WithCurrency<IncomeReply>> {
+    let (before, until) = income_period(&request)?;
+    let mut period = books(&asked, request.ledger, until, false).await?;
+    if before.is_some() {
+        let before = books(&asked, request.ledger, before, false).await?.lines;
         let before = before.into_iter().map(|line| (line.id, line));
         let before: BTreeMap<u128, Line> = before.collect();
-        for line in &mut lines {
+        for line in &mut period.lines {
             if let Some(old) = before.get(&line.id) {
                 line.debits = line.debits.saturating_sub(old.debits);
                 line.credits = line.credits.saturating_sub(old.credits);
             }
         }
     }
+    Ok(Answer::from(income_of(&period)))
+}
+
+pub(super) fn income_of(Books { lines, ledger, .. }: &Books) -> WithCurrency<IncomeReply> {
     let (income, expenses) = (Some(Class::Income), Some(Class::Expense));
     let is_earned = |line: &&Line| line.class == income || line.class == expenses;
     let (debits, credits) = totals(lines.iter().filter(is_earned));
     let reply = IncomeReply {
-        income: Section::of(&lines, income),
-        expenses: Section::of(&lines, expenses),
+        income: Section::of(lines, income),
+        expenses: Section::of(lines, expenses),
         net: balance(None, debits, credits),
-        others: Section::of(&lines, None),
+        others: Section::of(lines, None),
     };
-    Ok(Answer::from(WithCurrency::new(reply, ledger)))
+    WithCurrency::new(reply, *ledger)
 }
 
 fn show_income(reply: &WithCurrency<IncomeReply>) -> String {

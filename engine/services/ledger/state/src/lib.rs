@@ -6,10 +6,13 @@
 
 mod batches;
 mod command;
+mod entry_dates;
+pub mod rates;
 mod service;
 
 pub use batches::{Batches, Outcome};
 pub use command::{Class, Command, Description, JournalError};
+pub use entry_dates::{LATE_SUFFIXES, Periods, date_of, number_of};
 pub use service::Journal;
 pub use service::{
     DAY, Moved, Named, Naming, chart, closed_until, described, id_of, moved, names, naming,

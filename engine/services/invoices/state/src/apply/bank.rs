@@ -1,7 +1,7 @@
 //! The service's part in the bank book's commands.
 
 use super::{
-    ApplyContext,
+    ApplyContext, conversion,
     evidence::{Decision, index_payer},
     payments::unsettled,
 };
@@ -128,6 +128,9 @@ impl Participant for Invoices {
     ) -> Applied<Match> {
         let currency = context.account.currency;
         let mut context = ApplyContext::new(change, context.now, self.mutant)?;
+        if let Some(shares) = context.assign_converted(offer, items, currency)? {
+            return Ok(to_match(shares, currency));
+        }
         let invoices = context.assignable(items, currency.major(offer.line.amount), currency)?;
         Ok(to_match(context.share(offer, invoices)?, currency))
     }
@@ -139,8 +142,13 @@ impl Participant for Invoices {
         offer: &Offer<'_>,
         matched: &Match,
     ) -> Applied {
+        let currency = context.account.currency;
         let mut context = ApplyContext::new(change, context.now, self.mutant)?;
-        match context.take_back(offer, matched, "The match with the bank line was undone")? {
+        match context.take_back(
+            offer,
+            (matched, currency),
+            "The match with the bank line was undone",
+        )? {
             Ok(_) => Ok(()),
             Err(number) => Err(conflict(format!(
                 "the payment of {number} has been refunded or carried forward, so it cannot be undone"
@@ -157,7 +165,7 @@ impl Participant for Invoices {
     ) -> Result<Option<Match>, SqlError> {
         let currency = context.account.currency;
         let mut context = ApplyContext::new(change, context.now, self.mutant)?;
-        let items = context.take_back(offer, original, "Reversed by the bank")?;
+        let items = context.take_back(offer, (original, currency), "Reversed by the bank")?;
         Ok(items.ok().map(|items| to_match(items, currency)))
     }
 
@@ -173,8 +181,10 @@ impl Participant for Invoices {
         for (place, payment) in payments {
             let is_near = (payment.date.number() - line.date.number()).abs() <= DAYS_AROUND;
             if is_near
-                && is_by_hand(&payment, line.amount)
-                && store::at(tables, place)?.is_some_and(|found| found.summary.currency == currency)
+                && is_by_hand(&payment, payment.amount)
+                && let Some(invoice) = store::at(tables, place)?
+                && conversion::money_of(tables, &invoice.summary, &payment)?
+                    == (line.amount, currency)
             {
                 return Ok(Some(clearing_account(currency)));
             }
@@ -221,7 +231,7 @@ fn hand_over(change: &Change<'_>, old: BankLine, currency: Currency) -> Result<O
     })
 }
 
-fn payment(offer: &Offer<'_>, amount: i64, note: Option<String>) -> Payment {
+pub(super) fn payment(offer: &Offer<'_>, amount: i64, note: Option<String>) -> Payment {
     let id = match offer.revision {
         0 => format!("bank:{}", offer.id),
         revision => format!("bank:{}:{revision}", offer.id),
@@ -265,22 +275,31 @@ impl ApplyContext<'_, '_> {
     fn take_back(
         &mut self,
         offer: &Offer<'_>,
-        matched: &Match,
+        (matched, currency): (&Match, Currency),
         note: &str,
     ) -> Result<Result<Vec<(String, i64)>, String>, SqlError> {
         let mut invoices = Vec::new();
         for (number, amount) in &matched.items {
             let invoice = store::by_number(self.tables(), number)?;
             let invoice = invoice.expect("a finalised invoice is never deleted");
-            if invoice.summary.paid - invoice.summary.refunded < *amount {
+            let converted =
+                conversion::to_undo(self.tables(), &invoice.summary, offer, (*amount, currency))?;
+            let settled = converted
+                .as_ref()
+                .map_or(*amount, |converted| converted.settled);
+            if invoice.summary.paid - invoice.summary.refunded < settled {
                 return Ok(Err(number.clone()));
             }
-            invoices.push(invoice);
+            invoices.push((invoice, converted));
         }
 
         let mut shares = Vec::new();
-        for (invoice, (number, amount)) in invoices.iter_mut().zip(&matched.items) {
-            self.take_payment(invoice, payment(offer, -amount, Some(note.to_owned())))?;
+        for ((invoice, converted), (number, amount)) in invoices.iter_mut().zip(&matched.items) {
+            let payment = payment(offer, -amount, Some(note.to_owned()));
+            match converted {
+                Some(converted) => self.undo_conversion(invoice, payment, converted)?,
+                None => self.take_payment(invoice, payment)?,
+            }
             shares.push((number.clone(), -amount));
         }
         Ok(Ok(shares))

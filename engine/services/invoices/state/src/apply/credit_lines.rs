@@ -24,20 +24,28 @@ pub(super) fn whole_tax(document: &Document, tax: &Tax) -> Tax {
     rate.map_or(tax, |rate| &rate.tax).clone()
 }
 
-/// Finds the invoice line that a credit line refers to, if any.
-fn meant<'a>(original: &'a Document, path: &str, asked: &CreditLine) -> Applied<Option<&'a Line>> {
+/// Returns the index of the invoice line that a credit line refers to, if any.
+pub(super) fn position(
+    original: &Document,
+    path: &str,
+    asked: &CreditLine,
+) -> Applied<Option<usize>> {
     let lines = &original.lines;
     if let Some(place) = asked.line {
-        let line = place.checked_sub(1).and_then(|at| lines.get(at as usize));
-        return line
+        let index = (place as usize).checked_sub(1);
+        return index
+            .filter(|index| *index < lines.len())
             .map(Some)
             .ok_or_else(|| invalid(format!("`{path}line` must be from 1 to {}", lines.len())));
     }
     let name = said(&asked.name).map(|name| name.to_lowercase());
-    let mut found = lines.iter().filter(|line| match &asked.product {
-        Some(product) => line.product.as_ref() == Some(product),
-        None => Some(line.name.to_lowercase()) == name,
-    });
+    let mut found = lines
+        .iter()
+        .enumerate()
+        .filter(|(_, line)| match &asked.product {
+            Some(product) => line.product.as_ref() == Some(product),
+            None => Some(line.name.to_lowercase()) == name,
+        });
     match (found.next(), found.next()) {
         (Some(_), Some(_)) => Err(invalid(format!(
             "`{path}line` is required: several lines of the invoice match"
@@ -45,7 +53,7 @@ fn meant<'a>(original: &'a Document, path: &str, asked: &CreditLine) -> Applied<
         (None, _) if asked.product.is_some() => {
             Err(invalid(format!("`{path}product` is not on the invoice")))
         }
-        (one, _) => Ok(one),
+        (one, _) => Ok(one.map(|(index, _)| index)),
     }
 }
 
@@ -85,6 +93,16 @@ fn shares(original: &Document, line: &Line, quantity: Number) -> Option<Vec<Redu
         .collect()
 }
 
+/// Returns a line's amount as entered, minus its share of the invoice-level discounts.
+pub(super) fn billed_amount(original: &Document, line: &Line) -> i64 {
+    let shares = shares(original, line, line.quantity).unwrap_or_default();
+    let discounts = shares.iter().skip(line.adjustments.len());
+    discounts.fold(as_given(line), |billed, discount| match discount.size {
+        Size::Amount(amount) => billed - amount,
+        Size::Percent(_) => billed,
+    })
+}
+
 impl ApplyContext<'_, '_> {
     pub(super) fn credit_item(
         &self,
@@ -93,9 +111,10 @@ impl ApplyContext<'_, '_> {
         asked: &CreditLine,
     ) -> Applied<Item> {
         let path = format!("lines[{at}].");
-        let Some(line) = meant(original, &path, asked)? else {
+        let Some(index) = position(original, &path, asked)? else {
             return self.other_item(original, &path, asked);
         };
+        let line = &original.lines[index];
         let quantity = asked.quantity.unwrap_or(if asked.price.is_some() {
             Number::ONE
         } else {

@@ -46,7 +46,7 @@ pub fn account(account: Account, currency: Currency) -> String {
 }
 
 /// Returns the postings for one rate: one for each of its stacked taxes, or else a single one.
-fn tax_postings(document: &FullDocument, total: &TaxTotal) -> Vec<(String, i64)> {
+pub fn tax_postings(document: &FullDocument, total: &TaxTotal) -> Vec<(String, i64)> {
     let account = |kind: &str, percent: Number, name: Option<&str>| {
         let name = name.map(|name| name.replace(|letter: char| !letter.is_alphanumeric(), "-"));
         let suffix = name.map(|name| format!(":{name}")).unwrap_or_default();

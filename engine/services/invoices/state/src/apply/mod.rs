@@ -6,6 +6,7 @@ mod brake;
 mod catalog;
 mod compose;
 mod conformity;
+mod conversion;
 mod credit;
 mod credit_lines;
 mod customer_credit;
@@ -15,9 +16,11 @@ mod entries;
 mod events;
 mod evidence;
 mod invariants;
+mod line_limits;
 mod old_matching;
 mod payments;
 mod references;
+mod settlement;
 mod stripe;
 mod subscriptions;
 mod supplement;
@@ -25,7 +28,8 @@ mod tasks;
 
 pub use conformity::{missing_field, tax_error};
 pub use customer_credit::is_credit_automatic;
-pub use entries::{Account, account};
+pub use entries::{Account, account, tax_postings};
+pub use settlement::{CurrencyPayment, Settlement, SettlementCommand, Settlements};
 
 use crate::{
     Mutant,
@@ -66,10 +70,7 @@ impl Service for Invoices {
     fn apply(&self, change: &mut Change<'_>, command: Command) -> Applied<Outcome> {
         let mut context = ApplyContext::new(change, command.now, self.mutant)?;
         if command.order.is_dated() {
-            if context.bearing.is_clock_in_doubt {
-                context.check_brake()?;
-            }
-            context.begin_course()?;
+            context.begin_dated()?;
         }
         context.carry_out(command.order)
     }
@@ -139,6 +140,15 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
 
     fn tables(&self) -> Reader<'b> {
         **self.change
+    }
+
+    /// Begins a command that derives a date from the proposer's clock.
+    fn begin_dated(&mut self) -> Applied {
+        if self.bearing.is_clock_in_doubt {
+            self.check_brake()?;
+        }
+        self.begin_course()?;
+        Ok(())
     }
 
     /// Generates a new id.

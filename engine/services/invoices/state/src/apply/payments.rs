@@ -38,9 +38,35 @@ pub(super) fn unsettled(it: &Summary) -> i64 {
 
 impl ApplyContext<'_, '_> {
     pub(super) fn pay(&mut self, invoice: &mut Placed, request: &PayRequest) -> Applied {
+        if let Some(payment) = self.checked_payment(invoice, request, 1)? {
+            self.take_payment(invoice, payment)?;
+        }
+        Ok(())
+    }
+
+    /// Records a refund of an overpayment, or reverses a payment that was returned or recorded by mistake.
+    pub(super) fn refund(&mut self, invoice: &mut Placed, request: &PayRequest) -> Applied {
+        if let Some(refund) = self.checked_payment(invoice, request, -1)? {
+            self.check_refund_currency(&invoice.summary, &refund)?;
+            self.take_payment(invoice, refund)?;
+        }
+        Ok(())
+    }
+
+    /// Builds and checks the payment for a request, or the refund if `sign` is -1. Returns `None` if it is already
+    /// recorded.
+    pub(super) fn checked_payment(
+        &mut self,
+        invoice: &Placed,
+        request: &PayRequest,
+        sign: i64,
+    ) -> Applied<Option<Payment>> {
         let it = &invoice.summary;
+        if sign < 0 {
+            return self.checked_refund(invoice, request);
+        }
         let Some(payment) = self.asked_payment(invoice, request, unsettled(it), 1)? else {
-            return Ok(());
+            return Ok(None);
         };
         only_standing(it)?;
         let (name, owed) = (it.name(), it.currency.show(unsettled(it)));
@@ -58,14 +84,17 @@ impl ApplyContext<'_, '_> {
                 "`amount`: the sum of the payments would exceed 15 digits",
             ));
         }
-        Ok(self.take_payment(invoice, payment)?)
+        Ok(Some(payment))
     }
 
-    /// Records a refund of an overpayment, or reverses a payment that was returned or recorded by mistake.
-    pub(super) fn refund(&mut self, invoice: &mut Placed, request: &PayRequest) -> Applied {
+    fn checked_refund(
+        &mut self,
+        invoice: &Placed,
+        request: &PayRequest,
+    ) -> Applied<Option<Payment>> {
         let it = &invoice.summary;
         let Some(refund) = self.asked_payment(invoice, request, it.overpaid, -1)? else {
-            return Ok(());
+            return Ok(None);
         };
         let (name, most) = (it.name(), it.overpaid.max(it.paid - it.refunded));
         if refund.amount == 0 {
@@ -79,7 +108,7 @@ impl ApplyContext<'_, '_> {
                 it.currency.show(most)
             )));
         }
-        Ok(self.take_payment(invoice, refund)?)
+        Ok(Some(refund))
     }
 
     /// Builds the payment for a request, or the refund if `sign` is -1. Returns `None` if it is already recorded.

@@ -89,7 +89,8 @@ impl ApplyContext<'_, '_> {
             }
             if invoice.summary.currency != currency {
                 return Err(invalid(format!(
-                    "{name} is not in {currency}. Record the payment with `pay`, and dismiss the line"
+                    "{name} is not in {currency}. To book the exchange difference, first run `engine ledger set-home-currency` \
+                     and `engine ledger set-rate`"
                 )));
             }
             if currency

@@ -7,10 +7,8 @@ use crate::{
     types::{Customer, CustomerOptions, ExchangeRate, Record, SELLER, Seller, SellerOptions},
 };
 use holdfast_invoice::{Currency, Date, Document, NamedRate, Number, Profile, Supplement};
+use holdfast_ledger_state::rates::{self, MAX_RATE_AGE};
 use holdfast_tables::SqlError;
-
-/// The number of days for which an exchange rate applies, unless there is a newer one. Many are set monthly.
-const MAX_RATE_AGE: i64 = 31;
 
 /// Returns the rates of a document that have a name or parts, given the rate of each use.
 ///
@@ -85,7 +83,12 @@ impl ApplyContext<'_, '_> {
         let found = self
             .tables()
             .first(sql, [ExchangeRate::KIND, &first, &last], store::body)?;
-        Ok(found.and_then(|found: ExchangeRate| found.rate))
+        let own = found.and_then(|found: ExchangeRate| found.rate);
+        // Only data version 30 can set a home currency, so older commands replay as before.
+        if own.is_some() || rates::home_currency(self.tables())? != Some(to) {
+            return Ok(own);
+        }
+        Ok(rates::rate_on(self.tables(), document.currency, day)?.map(|found| found.rate))
     }
 
     /// Rejects an invoice that must state its VAT in another currency, and cannot.
