@@ -5,12 +5,14 @@ mod accounts;
 mod batch;
 mod booking;
 mod changes;
+mod dated;
 mod export;
 mod home_reports;
 mod journal;
 mod limits;
 mod money;
 mod number;
+mod periods;
 mod rates;
 mod reports;
 mod reservations;
@@ -20,15 +22,20 @@ mod transactions;
 mod transfers;
 mod translation;
 
+#[doc(hidden)]
+pub use crate::journal::LATE_SUFFIXES;
 pub use account_name::{AccountName, account_ids};
 
 pub use accounts::{
     AccountReply, AccountRequest, Accounts, AccountsReply, AccountsRequest, BalanceRule,
     GetAccount, Open, OpenRequest,
 };
+#[doc(hidden)]
+pub use batch::first_open_day;
 pub use batch::{are_booked, book_all, describe_transfers, open_all};
 pub use booking::is_of_closed_period;
 pub use changes::{ChangeReply, Changes, ChangesReply, ChangesRequest};
+pub(crate) use dated::DatedTotals;
 pub use export::ExportFormat;
 pub use journal::{
     ExportJournal, ExportReply, ExportRequest, Journal, JournalReply, JournalRequest,
@@ -36,10 +43,13 @@ pub use journal::{
 pub use limits::{Limit, LimitRequest};
 pub use money::{Amount, WithCurrency};
 pub use number::{Number, Signed};
+#[doc(hidden)]
+pub use periods::PeriodChecks;
+pub use periods::{Close, CloseReply, CloseRequest};
 pub use reports::{
-    BalanceSheet, BalanceSheetReply, BalanceSheetReport, Close, CloseReply, CloseRequest, Income,
-    IncomeReply, IncomeReport, IncomeRequest, ReportRequest, Section, SectionLine, TrialBalance,
-    TrialBalanceLine, TrialBalanceReply, TrialBalanceReport,
+    BalanceSheet, BalanceSheetReply, BalanceSheetReport, Income, IncomeReply, IncomeReport,
+    IncomeRequest, ReportRequest, Section, SectionLine, TrialBalance, TrialBalanceLine,
+    TrialBalanceReply, TrialBalanceReport,
 };
 pub use reservations::{Reservations, ReservationsReply};
 pub use statement::{Statement, StatementEntry, StatementReply, StatementReport, StatementRequest};
@@ -66,6 +76,7 @@ use holdfast_host::Execution;
 use holdfast_ledger::Ledger;
 use holdfast_tables::{Reader, SqlError};
 use home_reports::{AnyBalanceSheet, AnyIncome, AnyTrialBalance};
+use periods::{CloseAndWarn, ClosePeriod};
 use rates::{DeleteRate, GetHomeCurrency, ListRates, SetHomeCurrency, SetRate};
 
 holdfast_api::export_service!(DEFINITION);
@@ -88,7 +99,8 @@ const DEFINITION: Service = Service {
         AnyTrialBalance;
         AnyBalanceSheet;
         AnyIncome;
-        Close;
+        CloseAndWarn;
+        ClosePeriod;
         ExportJournal;
         GetHomeCurrency, SetHomeCurrency;
         ListRates;
@@ -99,6 +111,7 @@ const DEFINITION: Service = Service {
             .with(crate::journal::rates::Rates)
             .with(crate::journal::Journal)
             .with(crate::journal::Batches)
+            .with(crate::journal::Dates)
             .coupled(&["journal", "journal-batches"])
     }),
     page: Some(include_str!("../console.js")),
