@@ -582,3 +582,45 @@ fn extreme_number() -> impl Strategy<Value = String> {
         )
     })
 }
+
+#[test]
+fn factur_x_extended_has_its_own_sums_and_sub_lines() {
+    let rules = |xml: &str| {
+        let verdict = holdfast_en16931::validate_claimed(xml.as_bytes()).unwrap();
+        let findings = verdict.report.findings.into_iter();
+        Vec::from_iter(findings.map(|finding| finding.rule))
+    };
+    let claim = "2017#conformant#urn:factur-x.eu:1p0:extended<";
+    let extended = edit(CII, "2017<", claim);
+    let off_by = |xml: &str, amount| {
+        edit(
+            xml,
+            "<ram:LineTotalAmount>100.00",
+            &format!("<ram:LineTotalAmount>{amount}"),
+        )
+    };
+    assert!(rules(&off_by(CII, "100.01")).contains(&"BR-CO-10"));
+    assert!(rules(&off_by(&extended, "100.01")).is_empty());
+    assert_eq!(
+        BTreeSet::from_iter(rules(&off_by(&extended, "100.02"))),
+        ["BR-FXEXT-CO-10", "BR-FXEXT-CO-13", "BR-FXEXT-S08b"].into()
+    );
+
+    // A group needs no quantity or price, and does not count twice.
+    let group = |id: &str, amount: &str| {
+        let sub_line = "<ram:LineID>0</ram:LineID><ram:LineStatusReasonCode>GROUP</ram:LineStatusReasonCode>
+            </ram:AssociatedDocumentLineDocument>
+            <ram:SpecifiedTradeProduct><ram:Name>Set</ram:Name></ram:SpecifiedTradeProduct>
+            <ram:SpecifiedLineTradeSettlement><ram:SpecifiedTradeSettlementLineMonetarySummation>
+              <ram:LineTotalAmount>AMOUNT</ram:LineTotalAmount>
+            </ram:SpecifiedTradeSettlementLineMonetarySummation></ram:SpecifiedLineTradeSettlement>
+            </ram:IncludedSupplyChainTradeLineItem><ram:IncludedSupplyChainTradeLineItem><ram:AssociatedDocumentLineDocument>
+            <ram:LineID>1</ram:LineID><ram:ParentLineID>PARENT</ram:ParentLineID>
+            <ram:LineStatusReasonCode>DETAIL</ram:LineStatusReasonCode>";
+        let sub_line = sub_line.replace("AMOUNT", amount).replace("PARENT", id);
+        rules(&edit(&extended, "<ram:LineID>1</ram:LineID>", &sub_line))
+    };
+    assert_eq!(group("0", "100.00"), [""; 0]);
+    assert_eq!(group("0", "100.01"), ["BR-FXEXT-08"]);
+    assert_eq!(group("7", "0.00"), ["BR-FXEXT-11"]);
+}

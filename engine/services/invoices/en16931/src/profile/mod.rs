@@ -1,6 +1,7 @@
 //! Selects the schema and the rules for the profile that an invoice claims in its specification identifier (BT-24).
 
 mod extension;
+mod factur_x;
 mod german;
 mod invoice;
 mod participant;
@@ -128,6 +129,7 @@ impl Profile {
             (Minimum, _) => {
                 (MINIMUM_RULES.contains(&rule) || rule.starts_with("BR-CL-")).then_some(standard)
             }
+            (Extended, _) => factur_x::keeps(rule).then_some(standard),
             (BasicWl, _) => (!rule.starts_with("CII-") && !needs_lines(rule)).then_some(standard),
             _ => Some(standard),
         }
@@ -195,6 +197,7 @@ pub(crate) fn check(check: &Checker, document: &Document<'_>) -> Coverage {
         }
         Profile::OtherXrechnung => german::check_other_version(&invoice),
         Profile::Peppol => peppol::check(&invoice),
+        Profile::Extended => factur_x::check(&invoice),
         _ => {}
     }
     match profile {
@@ -224,7 +227,7 @@ fn unchecked(profile: Profile, id: &str, invoice: &Invoice<'_>) -> Vec<String> {
             vec!["Factur-X's own code lists and restrictions beyond its XML Schema".to_owned()]
         }
         Profile::Extended => vec![
-            "the rules of Factur-X EXTENDED (BR-FXEXT-*); the stricter ones of EN 16931 were checked instead".to_owned(),
+            "Factur-X's own code lists and restrictions, and its rules (BR-FXEXT-*) other than those for lines and amounts".to_owned(),
         ],
         _ => Vec::new(),
     }
