@@ -136,6 +136,24 @@ class Payments(Shop):
         self.engine("bank", "unmatch", id)
         self.assertEqual(self.reconciled(), before)
 
+    def test_a_reversal_by_the_bank_takes_the_difference_back(self):
+        self.open_abroad()
+        self.dollars("a")
+        before = self.balances()
+
+        def statement(number, mark, opening, closing):
+            date = day(number - 3)[2:].replace("-", "")
+            rows = [":20:S", ":25:DE89370400440532013000", f":28C:{number}/1", f":60F:C{date}EUR{opening},00",
+                    f":61:{date}{date[2:]}{mark}875,00NTRFNONREF", ":86:166?20Order 4711?32Arts", f":62F:C{date}EUR{closing},00", "-"]
+            (self.folder / "bank.sta").write_text("\r\n".join(rows))
+            self.engine("bank", "import", "bank.sta")
+
+        statement(1, "C", 0, 875)
+        self.assign(json.loads(self.engine("bank", "lines", "--json").stdout)["id"], "--invoices", "a")
+        statement(2, "RC", 875, 0)
+        self.assertEqual(self.reconciled(), before)
+        self.assertEqual([one["amount"] for one in self.proof("a")["payments"]], [100000, -100000])
+
     def test_a_payment_by_hand_is_not_counted_again(self):
         self.open_abroad()
         self.dollars("a")
