@@ -81,6 +81,7 @@ fn in_tables(planted: &Planted) -> Services {
             "ledger-rates",
             "bank",
             "payouts",
+            "payouts-upgrade",
         ])
 }
 

@@ -3,6 +3,7 @@
 mod answers;
 mod bank;
 mod booking;
+mod dates;
 mod files;
 mod holds;
 mod invariants;
@@ -85,6 +86,19 @@ impl Service for Payouts {
     }
 }
 
+/// Enables the rules of data version 30.
+pub(crate) fn upgrade(change: &mut Change<'_>) -> Result<(), SqlError> {
+    let now = (change.time().as_nanos() / 1_000_000_000).cast_signed();
+    let mut context = ApplyContext::new(change, now, String::new(), Timetable::default(), None)?;
+    if std::mem::replace(&mut context.course.is_upgraded, true) {
+        return Ok(());
+    }
+    if context.course.has_checks {
+        context.index_recent_bills()?;
+    }
+    context.course.write(context.change)
+}
+
 /// The state for applying one command.
 struct ApplyContext<'a, 'b> {
     change: &'a mut Change<'b>,
@@ -96,6 +110,8 @@ struct ApplyContext<'a, 'b> {
     planner: Planner<'b>,
     course: Course,
     findings: usize,
+    /// The date in the bank report that is being applied.
+    bank_day: Option<dates::BankDay>,
     memo: matching::Memo,
     mutant: Option<Mutant>,
 }
@@ -116,6 +132,7 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
                 .filter(|_| course.is_clock_suspect(clock))
                 .unwrap_or(clock),
             findings: 0,
+            bank_day: None,
             memo: matching::Memo::default(),
             change,
             clock,
@@ -168,11 +185,14 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
     /// Records a finding for an operator. Identical texts are recorded once.
     fn find(&mut self, text: String) -> Result<(), SqlError> {
         if self.findings < MAX_FINDINGS {
-            let sql = "INSERT OR IGNORE INTO payouts_findings (id, time, text, is_open) VALUES (?1, ?2, ?3, 1)";
-            self.findings += self
-                .change
-                .execute(sql, params![ids::hashed(&[&text]), self.now, text])?;
+            self.insert_finding(&ids::hashed(&[&text]), &text)?;
         }
+        Ok(())
+    }
+
+    fn insert_finding(&mut self, id: &str, text: &str) -> Result<(), SqlError> {
+        let sql = "INSERT OR IGNORE INTO payouts_findings (id, time, text, is_open) VALUES (?1, ?2, ?3, 1)";
+        self.findings += self.change.execute(sql, params![id, self.now, text])?;
         Ok(())
     }
 
@@ -239,7 +259,13 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
                 self.course.booked = 0;
                 Ok(Done::counted(1))
             }
-            Order::Facts { name, facts } => self.take_facts(&name, facts),
+            Order::Facts { name, facts, id } => self.take_facts(
+                answers::Source {
+                    name: &name,
+                    id: &id,
+                },
+                facts,
+            ),
             Order::Answered(answer) => self.answered(&answer),
             Order::Assign {
                 line,
