@@ -14,6 +14,7 @@ mod receivables;
 mod report;
 mod show;
 mod stripe;
+mod stripe_account;
 mod stripe_payments;
 mod subscriptions;
 mod taxes;
@@ -42,6 +43,10 @@ pub use invoices::{
 pub use lists::{Events, List, ListInvoices, OpenTask, Tasks, TasksRequest};
 pub use proof::{Proof, Prove, ProvenEntry};
 pub use receivables::{AgedAmounts, Receivables, ReceivablesReport, ReceivablesRequest, positions};
+pub use stripe_account::{
+    CollectionMethod, GetCollection, ReadStripe, SetCollection, StripeReadRequest, StripeStatus,
+    StripeTransaction, StripeTransactions, StripeTransactionsRequest,
+};
 pub use stripe_payments::{
     AssignStripePayment, DismissStripePayments, StripeAssignRequest, StripeDismissRequest,
     StripeDismissal, StripePayment, StripePayments, StripePaymentsRequest,
@@ -53,6 +58,7 @@ use crate::{
     Invoices, Outside,
     apply::Settlements,
     command::{Applied, Command, Order, Outcome, separated},
+    stripe::account::StripeAccount,
     upgrade::Upgrade,
 };
 use holdfast_api::{
@@ -79,6 +85,9 @@ const DEFINITION: Service = Service {
         let services = services.with(Settlements {
             mutant: planted.get(),
         });
+        let services = services.with(StripeAccount {
+            mutant: planted.get(),
+        });
         services.with(Upgrade).with(Invoices {
             mutant: planted.get(),
         })
@@ -96,6 +105,7 @@ const TYPED: &[Path] = typed_paths!("invoices":
     PayInCurrency;
     RefundInCurrency;
     Collect;
+    GetCollection, SetCollection;
     Credit;
     Void;
     WriteOff;
@@ -112,6 +122,8 @@ const TYPED: &[Path] = typed_paths!("invoices":
     StripePayments;
     AssignStripePayment;
     DismissStripePayments;
+    ReadStripe;
+    StripeTransactions;
     Events;
     Tasks;
     GetSellerRecord, SetSellerRecord;

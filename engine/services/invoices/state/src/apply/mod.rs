@@ -22,6 +22,7 @@ mod payments;
 mod references;
 mod settlement;
 mod stripe;
+pub(crate) mod stripe_account;
 mod subscriptions;
 mod supplement;
 mod tasks;
@@ -227,7 +228,7 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
             } => self.with(&invoice, |context, it| {
                 context.reported(it, &intent, amount, currency)
             }),
-            Order::StripeEvent(notice) => Ok(self.stripe_event(notice).map(one)?),
+            Order::StripeEvent(notice) => Ok(self.stripe_event(notice, None).map(one)?),
             Order::StripeLookup(lookup) => self.stripe_lookup(lookup).map(one),
             Order::StripeAssign { payment, invoice } => self.with(&invoice, |context, it| {
                 context.assign_stripe_payment(it, &payment)
