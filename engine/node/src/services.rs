@@ -78,6 +78,8 @@ fn in_tables(planted: &Planted) -> Services {
             "invoices",
             "invoices-stripe",
             "invoices-upgrade",
+            "invoices-settlement",
+            "ledger-rates",
             "bank",
             "payouts",
             "payouts-upgrade",

@@ -35,7 +35,7 @@ pub(crate) struct Entries {
 
 /// The suffixes of the ids under which an entry may be booked. An entry that is dated in a closed period gets the next one,
 /// and the first open day. The last is needed if that day is closed too, between the description and the transfers.
-const SUFFIXES: [&str; 3] = ["", ":late", ":later"];
+const SUFFIXES: [&str; 3] = ["", api::LATE_SUFFIXES[0], api::LATE_SUFFIXES[1]];
 
 fn ids_of(id: &str) -> [String; SUFFIXES.len()] {
     SUFFIXES.map(|suffix| format!("{id}{suffix}"))
