@@ -61,6 +61,8 @@ fn in_tables(planted: &Planted) -> Services {
     let services = crate::bridges::experiments_flags::add_tables(services, planted);
     #[cfg(feature = "bank")]
     let services = services.with(crate::bridges::bank::tables(planted));
+    #[cfg(feature = "bank")]
+    let services = services.with(holdfast_bank::Rules);
     #[cfg(not(feature = "standard"))]
     let services = services.partial();
     // The tables that bridges share between services.
@@ -78,6 +80,7 @@ fn in_tables(planted: &Planted) -> Services {
             "invoices",
             "invoices-upgrade",
             "bank",
+            "bank-rules",
             "payouts",
         ])
 }

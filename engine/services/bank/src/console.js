@@ -62,13 +62,19 @@ function lines(state) {
   const assign = (line) => {
     const kind = select(TARGETS, line.amount.startsWith("-") ? "ledger_account" : "invoices");
     const names = input({ required: true, list: "candidates", value: line.candidates?.length === 1 ? line.candidates[0] : "" });
+    const rest = input({ placeholder: `expenses:bank-fees:${line.currency}` });
     const fields = [
       h("p", { class: "whole" }, [line.name, line.text].filter(Boolean).join(": ")), field("Assign to", kind),
       field("Name or IDs", names, "Separate several invoices or payouts by commas."),
+      field("Ledger account for the difference", rest, "Optional, for invoices: they are paid in full, and this account takes the difference."),
       h("datalist", { id: "candidates" }, (line.candidates ?? []).map((value) => h("option", { value }))),
     ];
-    formDialog(`Assign ${amount(line)}`, fields, "Assign line", () =>
-      change(line, "assign", { [kind.value]: kind.value === "ledger_account" ? names.value.trim() : names.value.split(",").map((name) => name.trim()) }));
+    formDialog(`Assign ${amount(line)}`, fields, "Assign line", async () => {
+      const difference = rest.value.trim();
+      if (difference && kind.value !== "invoices") throw new Error("Only invoices can have a ledger account for the difference.");
+      const target = kind.value === "ledger_account" ? names.value.trim() : names.value.split(",").map((name) => name.trim());
+      await change(line, "assign", { ledger_account: difference || undefined, [kind.value]: target });
+    });
   };
   /** @param {Line} line */
   const actions = (line) => {

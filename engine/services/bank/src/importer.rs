@@ -1,9 +1,9 @@
 //! Turns statement files into commands, and proposes commands.
 
 use crate::{
-    AccountRef, Balance, Bank, Command, Imported, Operation, SINCE,
+    AccountRef, Balance, Bank, Command, EXTENDED_SINCE, Imported, Operation, SINCE,
     account::Directory,
-    command::{Report, RunningBalances},
+    command::{FileBatch, Report, RunningBalances},
     upgrade,
 };
 use holdfast_api::{Backend, Consistency, Problem};
@@ -14,12 +14,14 @@ use holdfast_tables::{
     CallError, Caller, Reader,
     rejection::{Applied, CommandError, not_found, separated},
 };
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::OnceLock};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The maximum weight of one command. A line weighs its size in bytes, plus `LINE_WEIGHT`.
 const MAX_WEIGHT: usize = 512 << 10;
 const LINE_WEIGHT: usize = 400;
+/// The maximum number of parts of a batch that is recognised in its sum. One command books them all.
+const MAX_PARTS: usize = 10_000;
 
 /// How far the source of a file is trusted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,6 +48,8 @@ pub struct Importer<'a> {
     backend: &'a Backend,
     caller: Option<Caller>,
     data: BTreeMap<String, String>,
+    /// Whether all members support data version 30, once that has been checked.
+    is_extended: OnceLock<bool>,
 }
 
 impl Bank {
@@ -124,12 +128,40 @@ impl<'a> Importer<'a> {
             backend,
             caller,
             data,
+            is_extended: OnceLock::new(),
         }
     }
 
     /// Returns whether all members support the bank book.
     pub async fn is_supported(&self) -> Result<bool, Problem> {
-        match self.backend.tables.require(SINCE).await {
+        self.supports(SINCE).await
+    }
+
+    async fn is_extended(&self) -> Result<bool, Problem> {
+        if let Some(known) = self.is_extended.get() {
+            return Ok(*known);
+        }
+        let is_extended = self.supports(EXTENDED_SINCE).await?;
+        Ok(*self.is_extended.get_or_init(|| is_extended))
+    }
+
+    /// Selects the matching of data version 30 if all members have it.
+    async fn versioned(&self, operation: Operation) -> Result<Operation, Problem> {
+        match operation {
+            Operation::SetAccount { .. }
+            | Operation::Prepare(_)
+            | Operation::Booked(_)
+            | Operation::BookAgain => Ok(operation),
+            _ if self.is_extended().await? => Ok(Operation::Extended(Box::new(operation))),
+            Operation::Split { .. } | Operation::RematchWaiting(_) | Operation::Batches { .. } => {
+                Err(self.backend.not_carried_out(CallError::NotUpgraded))
+            }
+            _ => Ok(operation),
+        }
+    }
+
+    async fn supports(&self, version: u32) -> Result<bool, Problem> {
+        match self.backend.tables.require(version).await {
             Ok(()) => Ok(true),
             Err(CallError::NotUpgraded) => Ok(false),
             Err(error) => Err(self.backend.not_carried_out(error)),
@@ -141,6 +173,7 @@ impl<'a> Importer<'a> {
         &self,
         operation: Operation,
     ) -> Result<(Result<Vec<Imported>, CommandError>, bool), Problem> {
+        let operation = self.versioned(operation).await?;
         let command = Command {
             now: self.backend.host.unix_time().as_nanos(),
             data: self.data.clone(),
@@ -219,7 +252,10 @@ impl<'a> Importer<'a> {
             }
         }
 
-        for part in parts {
+        for mut part in parts {
+            if !self.is_extended().await? {
+                part.batches.clear();
+            }
             for operation in part.into_operations() {
                 import.results.extend(self.propose(operation).await?.0);
             }
@@ -234,6 +270,8 @@ struct Part {
     file: i64,
     lines: Vec<(u32, Report)>,
     balances: Vec<[Option<Balance>; 2]>,
+    /// The itemised bookings, by their number in the file.
+    batches: BTreeMap<u32, FileBatch>,
 }
 
 fn split(file: File, id: &Option<String>, trust: Trust) -> Vec<Part> {
@@ -254,6 +292,7 @@ fn split(file: File, id: &Option<String>, trust: Trust) -> Vec<Part> {
                 file: 0,
                 lines: Vec::new(),
                 balances: Vec::new(),
+                batches: BTreeMap::new(),
             });
             parts.len() - 1
         });
@@ -313,7 +352,15 @@ impl Part {
         let opening = stated.or(derived).filter(|_| !statement.is_provisional);
         let balances = opening.map_or_else(Vec::new, |opening| running_balances(opening, lines));
         let mut balances = balances.into_iter();
-        for line in statement.lines {
+        for mut line in statement.lines {
+            let position = self.lines.len() as u32;
+            if let Some(entry) = line.part_of.take() {
+                let batch = self.batches.entry(entry.number).or_insert(FileBatch {
+                    reference: entry.reference,
+                    positions: Vec::new(),
+                });
+                batch.positions.push(position);
+            }
             let report = Report {
                 format: Some(format),
                 line,
@@ -321,7 +368,7 @@ impl Part {
                 is_restricted: false,
                 balances: balances.next(),
             };
-            self.lines.push((self.lines.len() as u32, report));
+            self.lines.push((position, report));
         }
     }
 
@@ -353,7 +400,25 @@ impl Part {
                 Vec::new()
             },
         };
-        chunks.into_iter().enumerate().map(operation).collect()
+        let mut operations = Vec::from_iter(chunks.into_iter().enumerate().map(operation));
+
+        let batches = self.batches.into_values();
+        let mut batches = (batches.filter(|batch| batch.positions.len() <= MAX_PARTS)).peekable();
+        while batches.peek().is_some() {
+            let mut parts = 0;
+            let has_room = || {
+                batches.next_if(|batch| {
+                    parts += batch.positions.len();
+                    parts <= MAX_PARTS
+                })
+            };
+            operations.push(Operation::Batches {
+                account: self.account.clone(),
+                file: self.file,
+                batches: std::iter::from_fn(has_room).collect(),
+            });
+        }
+        operations
     }
 }
 

@@ -16,3 +16,18 @@ fn each_line_is_booked_once() {
 fn lines_are_matched_on_evidence() {
     SCRIPTS.run("book.Matching", &[], &[], None);
 }
+
+#[test]
+fn lines_are_split() {
+    SCRIPTS.run("book.Splitting", &[], &[], None);
+}
+
+#[test]
+fn rules_assign_recurring_lines() {
+    SCRIPTS.run("book.Rules", &[], &[], None);
+}
+
+#[test]
+fn a_batch_is_booked_once() {
+    SCRIPTS.run("book.Batches", &[], &[], None);
+}

@@ -38,6 +38,23 @@ def camt(opening, *entries, on=0, account=OURS):
     return f"<Document><BkToCstmrStmt>{statement}</BkToCstmrStmt></Document>".encode()
 
 
+def batch(*parts, reference="B-2027-1", is_itemised=True):
+    """One entry for several credits, each given as euros, name and text."""
+    total = sum(euros for euros, _, _ in parts)
+    details = "".join(
+        f"<TxDtls>{signed(euros)}<RltdPties><Dbtr><Nm>{name}</Nm></Dbtr></RltdPties>"
+        f"<RmtInf><Ustrd>{text}</Ustrd></RmtInf></TxDtls>"
+        for euros, name, text in parts
+    )
+    head = f"{signed(total)}<Sts>BOOK</Sts><BookgDt><Dt>{day()}</Dt></BookgDt><AcctSvcrRef>{reference}</AcctSvcrRef>"
+    return total, f"<Ntry>{head}<NtryDtls>{details if is_itemised else ''}</NtryDtls></Ntry>"
+
+
+def notification(*entries):
+    body = f"<Acct><Id><IBAN>{OURS}</IBAN></Id></Acct>" + "".join(xml for _, xml in entries)
+    return f"<Document><BkToCstmrDbtCdtNtfctn><Ntfctn>{body}</Ntfctn></BkToCstmrDbtCdtNtfctn></Document>".encode()
+
+
 class Case(NodeCase):
     service = "bank"
 
@@ -79,13 +96,13 @@ class Case(NodeCase):
     def queue(self, query=""):
         return self.ask("GET", f"/lines{query}")["items"]
 
-    def bank_balances(self):
+    def bank_balances(self, *others):
         """Waits until the books agree, and returns the balances of the bank's ledger accounts in euros."""
         self.until(lambda: self.ask("GET", "/reconciliation")["agrees"])
         return {
             name: cents // 100
             for name, cents in self.accounts().items()
-            if name.startswith(("assets:bank", "assets:suspense"))
+            if name.startswith(("assets:bank", "assets:suspense", *others))
         }
 
 
@@ -130,6 +147,15 @@ class Importing(Case):
         self.assertEqual([(line["date"], line["amount"]) for line in self.queue()], [("2026-02-03", "12.50")])
         self.load(camt(0), "?dates=dmy", 400)
 
+    def test_a_fee_column_is_booked(self):
+        number = self.issue("a", 100)
+        rows = f"{day(-1)},Bank,Deposit,50.00,0.00,50.00\n{day()},Anna Druck KG,{number},100.00,3.00,147.00\n"
+        table = f"Date,Name,Description,Amount,Fee,Balance\n{rows}".encode()
+        self.assertEqual([self.load(table)["new"] for _ in range(2)], [3, 0])
+        self.assertEqual(self.open_amounts("a"), [0])
+        expected = {"assets:bank:EUR": 147, "assets:suspense:EUR": -50, "expenses:bank-fees:EUR": 3}
+        self.assertEqual(self.bank_balances("expenses"), expected)
+
     def test_invoices_and_payouts_share_an_account(self):
         first = camt(100, entry(119, "Anna Druck KG", self.issue("a", 119)))
         self.other("invoices", "POST", "/statements", first)
@@ -155,6 +181,13 @@ class Matching(Case):
 
         self.load(camt(1860, entry(238, "HOLZBAU BERT", number), entry(400, "Anna Druck KG", number)))
         self.assertEqual(self.open_amounts("a", "b"), [500, 0])
+
+    def test_an_unknown_number_pays_no_other_invoice(self):
+        number = self.issue("a", 29)
+        self.load(camt(0, entry(29, "Anna Druck KG", "RE-2019-0877")))
+        [line] = self.queue()
+        self.assertIn("RE-2019-0877", line["reason"])
+        self.assertEqual((line["candidates"], self.open_amounts("a")), ([number], [29]))
 
     def test_a_tie_waits_for_review(self):
         first, second = self.issue("a", 29), self.issue("b", 29)
@@ -189,3 +222,140 @@ class Matching(Case):
         [line] = self.other("invoices", "POST", "/statements", camt(0, entry(70, "Anna Druck KG", number)))["lines"]
         self.engine("invoices", "dismiss", line["id"])
         self.assertEqual(self.bank_balances(), {"assets:bank:EUR": 70})
+
+
+class Splitting(Case):
+    def waiting(self, *fields, **options):
+        self.load(camt(0, entry(*fields, **options)))
+        return self.queue()[0]["id"]
+
+    def test_a_payment_short_by_charges_pays_in_full_and_is_undone(self):
+        number = self.issue("a", 1000)
+        line = self.waiting(985, "Overseas Bank", number)
+        output = self.say("assign", line, "--invoices", "a", "--ledger-account", "expenses:fees")
+        self.assertIn(f"split into {number} 1000.00, expenses:fees -15.00", output)
+        self.assertEqual(self.open_amounts("a"), [0])
+        self.assertEqual(self.bank_balances("expenses"), {"assets:bank:EUR": 985, "expenses:fees": 15})
+
+        self.say("unmatch", line)
+        self.assertEqual(self.open_amounts("a"), [1000])
+        self.assertEqual(self.bank_balances("expenses"), {"assets:bank:EUR": 985, "assets:suspense:EUR": -985})
+
+    def test_a_reversal_undoes_all_parts(self):
+        self.issue("a", 700)
+        self.issue("b", 500)
+        line = self.waiting(985, "Overseas Bank", "Thanks", end="E-1")
+        self.say("assign", line, "--split-invoices", "a=600", "--invoices", "b", "--split", "expenses:fees=-15")
+        self.assertEqual(self.open_amounts("a", "b"), [100, 100])
+
+        self.load(camt(985, entry(-985, "Overseas Bank", "Thanks", end="E-1", reversal=True)))
+        self.assertEqual((self.open_amounts("a", "b"), self.bank_balances("expenses")), ([700, 500], {}))
+        self.say("unmatch", self.queue("?state=matched")[1]["id"])
+        self.assertEqual(self.open_amounts("a", "b"), [100, 100])
+        self.assertEqual(self.bank_balances("expenses"), {"assets:suspense:EUR": 985, "expenses:fees": 15})
+
+    def test_a_debit_is_split_between_ledger_accounts(self):
+        line = self.waiting(-950, "Hafen Immobilien", "Rent")
+        self.say("assign", line, "--split", "expenses:power=-150", "--ledger-account", "expenses:rent")
+        expected = {"assets:bank:EUR": -950, "expenses:power": 150, "expenses:rent": 800}
+        self.assertEqual(self.bank_balances("expenses"), expected)
+
+    def test_an_invalid_split_changes_nothing(self):
+        number = self.issue("a", 100)
+        line = self.waiting(80, "Unknown", "Thanks")
+        for body, words in [
+            ({"split_invoices": {"a": "100"}, "split": {"expenses:fees": "20"}}, "add up to 120.00 EUR"),
+            ({"split_invoices": {"a": "40", number: "40"}}, "given twice"),
+            ({"split_invoices": {"a": "40"}, "invoices": ["a"]}, "given twice"),
+            ({"invoices": ["a"], "split": {"income:other": "90"}}, "would receive -10.00 EUR"),
+            ({"invoices": ["a"], "split": {"income:other": "0.001"}}, "not an amount"),
+            ({"invoices": ["a"], "ledger_account": "assets:suspense:EUR"}, "mirrors a bank account"),
+            ({"payouts": ["p"], "split": {"income:other": "1"}}, "either `payouts`"),
+        ]:
+            self.assertIn(words, self.ask("POST", f"/lines/{line}/assign", body, 400)["detail"])
+        self.assertEqual((self.open_amounts("a"), len(self.queue())), ([100], 1))
+
+
+class Rules(Case):
+    def test_rules_match_waiting_and_new_lines(self):
+        self.issue("a", 500)
+        self.load(camt(0, entry(-950, "HAFEN IMMOBILIEN GMBH", "Rent 1", on=-1), on=-1))
+        self.say("set-rule", "rent", "--name", "Hafen Immobilien", "--ledger-account", "expenses:rent")
+        transit = "assets:in-transit:stripe:EUR"
+        self.say("set-rule", "stripe", "--name", "Stripe", "--direction", "credit", "--ledger-account", transit)
+        self.assertEqual(self.queue(), [])
+
+        lines = [entry(-950, "Hafen Immobilien", "Rent 2"), entry(500, "Stripe Ltd", "x"), entry(-5, "Stripe", "y")]
+        self.assertEqual(self.load(camt(-950, *lines))["open"], 1)
+        self.assertEqual([line["rule"] for line in self.queue("?state=matched")], ["rent", "stripe", "rent"])
+        self.until(lambda: (self.accounts().get("expenses:rent"), self.accounts().get(transit)) == (190000, -50000))
+
+    def test_rules_that_disagree_leave_the_line(self):
+        self.say("set-rule", "a", "--name", "Stadtwerk", "--ledger-account", "expenses:power")
+        self.say("set-rule", "b", "--text", "water", "--amount", "-40", "--ledger-account", "expenses:water")
+        self.say("set-rule", "c", "--text", "power", "--ledger-account", "expenses:power")
+        self.load(camt(0, entry(-40, "Stadtwerk", "Water"), entry(-60, "Stadtwerk", "Power")))
+        [line] = self.queue()
+        self.assertEqual(line["reason"], "rule `a` assigns it to expenses:power, but rule `b` to expenses:water")
+
+        self.say("delete-rule", "a")
+        expected = {"assets:bank:EUR": -100, "expenses:power": 60, "expenses:water": 40}
+        self.assertEqual(self.bank_balances("expenses"), expected)
+        self.assertEqual([rule["id"] for rule in self.ask("GET", "/rules")["items"]], ["b", "c"])
+
+    def test_invoices_and_operators_come_before_rules(self):
+        first, second = self.issue("a", 29), self.issue("b", 50)
+        rule = ["set-rule", "anna", "--name", "Anna", "--ledger-account", "income:other"]
+        self.say(*rule)
+        payments = [(29, first), (70, second), (5, "Tip")]
+        self.load(camt(0, *(entry(euros, "Anna Druck KG", text) for euros, text in payments)))
+        self.assertEqual((self.open_amounts("a", "b"), [line["text"] for line in self.queue()]), ([0, 50], [second]))
+
+        [line] = [line for line in self.queue("?state=matched") if "rule" in line]
+        self.say("unmatch", line["id"])
+        self.say(*rule)
+        self.assertEqual(len(self.queue()), 2)
+        self.assertIn("by rule anna", self.say("match", line["id"]))
+
+    def test_invalid_rules_are_rejected(self):
+        for body in [
+            {"direction": "debit"},
+            {"name": "--"},
+            {"name": "A", "amount": "5", "direction": "debit"},
+            {"other_account": "DE00370400440532013000"},
+            {"name": "A", "ledger_account": "assets:in-transit:main"},
+        ]:
+            self.ask("PUT", "/rules/a", {"ledger_account": "expenses:rent", **body}, 400)
+        self.ask("DELETE", "/rules/a", None, 404)
+
+
+class Batches(Case):
+    def files(self):
+        parts = [(100, "Anna Druck KG", self.issue("a", 100)), (30, "Unknown", "Gift")]
+        return notification(batch(*parts)), camt(0, batch(*parts, is_itemised=False))
+
+    def check(self, *files):
+        for file in files * 2:
+            self.load(file)
+        self.assertEqual(self.bank_balances(), {"assets:bank:EUR": 130, "assets:suspense:EUR": -30})
+        self.assertEqual((self.open_amounts("a"), [line["text"] for line in self.queue()]), ([0], ["Gift"]))
+
+    def test_parts_then_sum(self):
+        self.check(*self.files())
+        [line] = self.queue("?state=discarded")
+        self.ask("POST", f"/lines/{line['id']}/assign", {"ledger_account": "income:other"}, 409)
+
+    def test_sum_then_parts(self):
+        self.check(*reversed(self.files()))
+
+    def test_the_sum_in_two_formats(self):
+        parts, statement = self.files()
+        self.check(parts, f"Date,Description,Amount\n{day()},Batch of 2,130.00\n".encode(), statement)
+
+    def test_a_payment_of_the_same_amount_is_not_the_sum(self):
+        parts, _ = self.files()
+        total = batch((130, "", ""), is_itemised=False)
+        self.load(parts)
+        self.load(camt(0, entry(130, "Other AG", "Loan"), total))
+        self.assertEqual(self.bank_balances(), {"assets:bank:EUR": 260, "assets:suspense:EUR": -160})
+        self.assertEqual([line["text"] for line in self.queue()], ["Gift", "Loan"])

@@ -1,6 +1,6 @@
 //! Operations on bank accounts.
 
-use super::{EmptyRequest, Parts, READ_ERRORS, READS, WRITE_ERRORS, WRITES, after_write};
+use super::{EmptyRequest, Parts, READ_ERRORS, READS, WRITE_ERRORS, WRITES, after_write, check_id};
 use crate::{Account, Importer, account::Directory, importer::table_options, text::key};
 use holdfast_api::{
     Answer, Consistency, HandlerResult, Problem, RequestContext, operations,
@@ -14,7 +14,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-const MAX_ID: usize = 64;
 const MAX_NUMBER: usize = 64;
 const MAX_OPTION: usize = 2_000;
 
@@ -83,24 +82,23 @@ impl BankAccount {
         table_options(&layout)?;
         Ok(layout)
     }
+}
 
-    /// Returns the number without spaces, after checking it.
-    fn number(&self) -> Result<Option<String>, Problem> {
-        let Some(number) = self.number.as_ref().map(|number| number.replace(' ', "")) else {
-            return Ok(None);
-        };
-        let start = Vec::from_iter(number.bytes().take(4).map(|byte| byte.is_ascii_digit()));
-        if start == [false, false, true, true] && number.len() >= 15 {
-            let iban = holdfast_money::iban(&number);
-            return (iban.map(Some))
-                .map_err(|why| Problem::bad_request(format!("`number`: {why}")));
-        }
-        if !number.is_ascii() || number.len() > MAX_NUMBER || key(&number).is_empty() {
-            let detail = format!("`number` must be 1 to {MAX_NUMBER} ASCII letters and digits");
-            return Err(Problem::bad_request(detail));
-        }
-        Ok(Some(number))
+/// Returns an IBAN or account number without spaces, after checking it.
+pub(super) fn account_number(field: &str, number: Option<&str>) -> Result<Option<String>, Problem> {
+    let Some(number) = number.map(|number| number.replace(' ', "")) else {
+        return Ok(None);
+    };
+    let start = Vec::from_iter(number.bytes().take(4).map(|byte| byte.is_ascii_digit()));
+    if start == [false, false, true, true] && number.len() >= 15 {
+        let iban = holdfast_money::iban(&number);
+        return (iban.map(Some)).map_err(|why| Problem::bad_request(format!("`{field}`: {why}")));
     }
+    if !number.is_ascii() || number.len() > MAX_NUMBER || key(&number).is_empty() {
+        let detail = format!("`{field}` must be 1 to {MAX_NUMBER} ASCII letters and digits");
+        return Err(Problem::bad_request(detail));
+    }
+    Ok(Some(number))
 }
 
 async fn all(
@@ -122,15 +120,10 @@ async fn list(context: RequestContext<'_>, _: EmptyRequest) -> HandlerResult<Pag
 }
 
 async fn set(context: RequestContext<'_>, request: BankAccount) -> HandlerResult<BankAccount> {
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
-    if !(1..=MAX_ID).contains(&request.id.len()) || !request.id.bytes().all(is_allowed) {
-        let detail = format!("`id` must be 1 to {MAX_ID} ASCII letters, digits, `-`, `_` or `.`");
-        return Err(Problem::bad_request(detail));
-    }
-
+    check_id(&request.id)?;
     let operation = crate::Operation::SetAccount {
         id: request.id.clone(),
-        number: request.number()?,
+        number: account_number("number", request.number.as_deref())?,
         currency: request.currency,
         layout: request.layout()?,
     };

@@ -1,7 +1,7 @@
 //! Operations on lines and the review queue.
 
-use super::{Parts, READ_ERRORS, READS, WRITE_ERRORS, WRITES, after_write};
-use crate::{Filter, Operation as Change, Row, State, Target, find, lines, row};
+use super::{Parts, READ_ERRORS, READS, WRITE_ERRORS, WRITES, after_write, parse_amount};
+use crate::{Filter, Operation as Change, Row, State, Target, command::Split, find, lines, row};
 use holdfast_api::{
     Answer, Consistency, HandlerResult, Problem, ProblemKind, RequestContext, Typed, list_request,
     operations,
@@ -13,11 +13,14 @@ use holdfast_tables::{Reader, SqlError};
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The default and maximum page size.
 const PAGE: usize = 200;
 /// The maximum number of matched items that a line shows.
 const MAX_ITEMS: usize = 100;
+/// The maximum number of invoices and ledger accounts that a line is split between.
+const MAX_PARTS: usize = 100;
 
 /// A line of the bank book.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -49,12 +52,29 @@ pub struct BookLine {
     /// The first 100 invoices or payouts that the line is matched to, or else its ledger account or its reversal.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub matched: Vec<String>,
-    /// The reason why the line waits for review.
+    /// The amount of each invoice and ledger account, if the line is split.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub parts: Vec<BookLinePart>,
+    /// The id of the rule that has matched the line.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rule: Option<String>,
+    /// The reason why the line waits for review, or was discarded without an operator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
     /// The invoices that the line may be for. `engine payouts unmatched` suggests payouts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub candidates: Vec<String>,
+}
+
+/// A part of a split line.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "BankBookLinePart")]
+#[non_exhaustive]
+pub struct BookLinePart {
+    /// The invoice's number, or the ledger account.
+    pub name: String,
+    /// The amount, negative for money that goes out.
+    pub amount: Number,
 }
 
 impl BookLine {
@@ -69,12 +89,25 @@ impl BookLine {
                 &matched.items
             }
         });
-        let mut matched = Vec::from_iter(targets.take(MAX_ITEMS).map(|(name, _)| name.clone()));
+        let targets = Vec::from_iter(targets.chain(&row.split).take(MAX_ITEMS));
+        let is_split = !row.split.is_empty() || row.service.is_empty() && targets.len() > 1;
+        let parts = targets
+            .iter()
+            .filter(|_| is_split)
+            .map(|(name, amount)| BookLinePart {
+                name: name.clone(),
+                amount: account.currency.major(*amount),
+            });
+        let parts = parts.collect();
+        let mut matched = Vec::from_iter(targets.iter().map(|(name, _)| name.clone()));
         if matched.is_empty() {
             matched.extend(row.counterpart.clone());
         }
 
         let review = row.review.clone();
+        let replaced = "it is the sum of a batch, whose parts are booked instead";
+        let reason = review.as_ref().map(|review| review.reason.as_str());
+        let reason = reason.or(row.batch.map(|_| replaced)).map(str::to_owned);
         Ok(BookLine {
             id: row.id.clone(),
             date: line.date,
@@ -87,7 +120,9 @@ impl BookLine {
             state: row.state,
             is_booked: row.booked.is_some(),
             matched,
-            reason: review.as_ref().map(|review| review.reason.clone()),
+            parts,
+            rule: row.rule.clone(),
+            reason,
             candidates: review.map(|review| review.candidates).unwrap_or_default(),
         })
     }
@@ -107,7 +142,19 @@ impl BookLine {
             (Some(reason), _) if self.candidates.is_empty() => reason.clone(),
             (Some(reason), _) => format!("{reason}; candidates: {}", self.candidates.join(" ")),
             (None, State::Discarded) => "discarded".to_owned(),
-            (None, _) => format!("matched {}", self.matched.join(" ")),
+            (None, _) if !self.parts.is_empty() => {
+                let parts = self.parts.iter();
+                let parts = parts.map(|part| format!("{} {}", part.name, part.amount));
+                format!("split into {}", Vec::from_iter(parts).join(", "))
+            }
+            (None, _) => {
+                let rule = self.rule.as_ref().map(|rule| format!(" by rule {rule}"));
+                format!(
+                    "matched {}{}",
+                    self.matched.join(" "),
+                    rule.unwrap_or_default()
+                )
+            }
         };
         let [head, detail] = [head, detail].map(|text| text.replace(char::is_control, " "));
         format!("{}\n    {}\n", head.trim_end(), detail.trim_end())
@@ -132,22 +179,28 @@ pub struct BookLineName {
     pub line: String,
 }
 
-/// A request to match a line by hand, to exactly one kind of target.
+/// A request to match a line by hand: to payouts, or to invoices and ledger accounts.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct BookAssignRequest {
     /// The line id.
     pub line: String,
-    /// Invoice ids or numbers. Each receives its outstanding amount, and the last receives the remainder.
+    /// Invoice ids or numbers. Each receives its outstanding amount, and the last receives the remainder, unless there is a ledger account for it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub invoices: Vec<String>,
     /// Payouts, or one payment file. Their amounts must add up to the line's.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub payouts: Vec<String>,
-    /// A ledger account, such as expenses:rent. It is opened if necessary.
+    /// A ledger account, such as expenses:rent, for what the invoices and the split leave or lack. It is opened if necessary.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ledger_account: Option<String>,
+    /// Amounts for ledger accounts, such as expenses:rent=-800.00. Money that goes out is negative.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub split: BTreeMap<String, String>,
+    /// Amounts for invoices, by id or number. A negative amount is a refund.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub split_invoices: BTreeMap<String, String>,
 }
 
 /// A cursor: the row id of the last line.
@@ -205,26 +258,63 @@ async fn assign(
     context: RequestContext<'_>,
     request: BookAssignRequest,
 ) -> HandlerResult<BookLine> {
+    let has_amounts = !request.split.is_empty() || !request.split_invoices.is_empty();
+    let has_both = !request.invoices.is_empty() && request.ledger_account.is_some();
+    if request.payouts.is_empty() && (has_amounts || has_both) {
+        return split(context, request).await;
+    }
+
     let line = request.line;
     let target = match (request.invoices, request.payouts, request.ledger_account) {
         (items, payouts, None) if !items.is_empty() && payouts.is_empty() => {
             Target::Items("invoices".to_owned(), items)
         }
-        (invoices, items, None) if !items.is_empty() && invoices.is_empty() => {
+        (invoices, items, None) if !items.is_empty() && invoices.is_empty() && !has_amounts => {
             Target::Items("payouts".to_owned(), items)
         }
-        (invoices, payouts, Some(name)) if invoices.is_empty() && payouts.is_empty() => {
-            let books = Parts::of(context.parts).books()?;
+        (_, payouts, Some(name)) if payouts.is_empty() => {
+            let parts = Parts::of(context.parts);
+            parts.books()?;
             let currency = read_line(&context, &line).await?.currency;
-            books.open(&name, currency).await?;
+            parts.open(&name, currency).await?;
             Target::LedgerAccount(name)
         }
         _ => {
-            let detail = "specify exactly one of `invoices`, `payouts` and `ledger_account`";
+            let detail = "specify either `payouts`, or any of `invoices`, `ledger_account`, `split` and `split_invoices`";
             return Err(Problem::bad_request(detail));
         }
     };
     change(context, Change::Assign { line, target }).await
+}
+
+async fn split(context: RequestContext<'_>, request: BookAssignRequest) -> HandlerResult<BookLine> {
+    if request.invoices.len() + request.split.len() + request.split_invoices.len() >= MAX_PARTS {
+        let detail = format!("a line can be split into fewer than {MAX_PARTS} parts");
+        return Err(Problem::bad_request(detail));
+    }
+
+    let line = request.line;
+    let currency = read_line(&context, &line).await?.currency;
+    let amounts = |field, amounts: BTreeMap<String, String>| -> Result<Vec<_>, Problem> {
+        let parse =
+            |(name, text): (String, String)| Ok((name, parse_amount(field, &text, currency)?));
+        amounts.into_iter().map(parse).collect()
+    };
+    let split = Split {
+        service: "invoices".to_owned(),
+        item_amounts: amounts("split_invoices", request.split_invoices)?,
+        ledger_amounts: amounts("split", request.split)?,
+        items: request.invoices,
+        ledger_account: request.ledger_account,
+    };
+
+    for (name, _) in &split.ledger_amounts {
+        Parts::of(context.parts).open(name, currency).await?;
+    }
+    if let Some(name) = &split.ledger_account {
+        Parts::of(context.parts).open(name, currency).await?;
+    }
+    change(context, Change::Split { line, split }).await
 }
 
 const fn changing<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
@@ -250,7 +340,7 @@ operations! {
 
     /// Matches a line by hand.
     Assign: BookAssignRequest => BookLine, at "/v1/bank/lines/{line}/assign", by assign,
-        changing::<Self>("bankAssign", "Assign a bank line to invoices, payouts or a ledger account")
+        changing::<Self>("bankAssign", "Assign a bank line to invoices, payouts or a ledger account, or split it")
             .with_body::<Self>("The target.")
             .verb("assign", &[]),
         show: BookLine::show;

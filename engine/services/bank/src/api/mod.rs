@@ -4,12 +4,13 @@ mod accounts;
 mod import;
 mod lines;
 mod reconcile;
+mod rules;
 
 pub use import::{IMPORT_PATH, ImportReply, read_statements};
 pub use lines::BookLine;
 pub use reconcile::wait_until_booked;
 
-use crate::{Bank, Books};
+use crate::{Bank, Books, account::check_assignable};
 use accounts::{Accounts, SetAccount};
 use holdfast_api::{
     Problem, ProblemKind, Scope,
@@ -17,8 +18,11 @@ use holdfast_api::{
     table::{Path, Service, joined},
     typed_paths,
 };
+use holdfast_money::{Currency, Number};
+use holdfast_tables::Fault;
 use lines::{Assign, Discard, GetLine, Lines, Rematch, Unmatch};
 use reconcile::Reconcile;
+use rules::{DeleteRule, ListRules, SetRule};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -43,8 +47,13 @@ const TYPED: &[Path] = typed_paths!("bank":
     Unmatch;
     Rematch;
     Discard;
+    ListRules;
+    SetRule;
+    DeleteRule;
     Reconcile;
 );
+
+const MAX_ID: usize = 64;
 
 /// The scope for reading accounts and lines.
 pub const READS: Scope = Scope::new("bank:read");
@@ -90,9 +99,39 @@ impl Parts {
             Problem::new(ProblemKind::WrongStatus, detail)
         })
     }
+
+    /// Opens a ledger account that a line is assigned to, and checks that it can take the line.
+    async fn open(&self, name: &str, currency: Currency) -> Result<(), Problem> {
+        let books = self.books()?;
+        if let Err(Fault::Refused(rejection)) = check_assignable(name) {
+            return Err(rejection.into());
+        }
+        books.open(name, currency).await
+    }
 }
 
 /// Reports a failure to read what a command has written as an unknown outcome, since the command has succeeded.
 fn after_write(problem: Problem) -> Problem {
     Problem::new(ProblemKind::OutcomeUnknown, problem.detail)
+}
+
+/// Rejects an invalid id of an account or a rule.
+fn check_id(id: &str) -> Result<(), Problem> {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+    if !(1..=MAX_ID).contains(&id.len()) || !id.bytes().all(is_allowed) {
+        let detail = format!("`id` must be 1 to {MAX_ID} ASCII letters, digits, `-`, `_` or `.`");
+        return Err(Problem::bad_request(detail));
+    }
+    Ok(())
+}
+
+/// Converts a decimal string other than 0 to minor units.
+fn parse_amount(field: &str, text: &str, currency: Currency) -> Result<i64, Problem> {
+    let number = text.parse::<Number>().ok();
+    let amount = number.and_then(|number| currency.exact(number));
+    amount.filter(|amount| *amount != 0).ok_or_else(|| {
+        Problem::bad_request(format!(
+            "`{field}`: `{text:.40}` is not an amount in {currency} other than 0, such as -15.00"
+        ))
+    })
 }

@@ -14,8 +14,28 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 const MAX_ACCOUNTS: usize = 1_000;
-pub(crate) const BANK_PREFIX: &str = "assets:bank:";
-pub(crate) const SUSPENSE_PREFIX: &str = "assets:suspense:";
+const BANK_PREFIX: &str = "assets:bank:";
+const SUSPENSE_PREFIX: &str = "assets:suspense:";
+const TRANSIT_PREFIX: &str = "assets:in-transit:";
+
+/// Returns whether only statements and payouts may change a ledger account. Invoices also book on `assets:bank:EUR`.
+pub(crate) fn is_reserved(name: &str) -> bool {
+    let is_mirror = (name.strip_prefix(BANK_PREFIX)).is_some_and(|id| !is_currency(id));
+    is_mirror || name.starts_with(SUSPENSE_PREFIX) || name.starts_with(TRANSIT_PREFIX)
+}
+
+/// Rejects a ledger account that a line cannot be assigned to.
+pub fn check_assignable(name: &str) -> Applied {
+    // Stripe's payouts stay in transit until a line is assigned there.
+    let id = name.strip_prefix(TRANSIT_PREFIX);
+    let is_stripe = (id.and_then(|id| id.strip_prefix("stripe:"))).is_some_and(is_currency);
+    if is_reserved(name) && !is_stripe {
+        return Err(invalid(format!(
+            "ledger account `{name}`: it mirrors a bank account"
+        )));
+    }
+    Ok(())
+}
 
 /// A bank account in one currency.
 #[derive(Clone, Debug, Serialize, Deserialize)]

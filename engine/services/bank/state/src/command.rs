@@ -63,6 +63,42 @@ pub enum Operation {
     Booked(Vec<(i64, Option<String>)>),
     /// Books all entries again, because the ledger has lost some.
     BookAgain,
+    /// Applies an operation with the matching of data version 30. The operations below occur only inside it.
+    Extended(Box<Operation>),
+    /// Divides a line by hand.
+    Split { line: String, split: Split },
+    /// Matches the lines with these row ids again, if they still wait and no operator has decided about them.
+    RematchWaiting(Vec<i64>),
+    /// Records which lines of an imported file are the parts of one booking.
+    Batches {
+        account: AccountRef,
+        file: i64,
+        batches: Vec<FileBatch>,
+    },
+}
+
+/// The division of a line. Amounts have the sign that a line of their own would have.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Split {
+    /// The participant of the items.
+    pub service: String,
+    /// Items with their amounts.
+    pub item_amounts: Vec<(String, i64)>,
+    /// Ledger accounts with their amounts.
+    pub ledger_amounts: Vec<(String, i64)>,
+    /// Items that are paid in full if there is a `ledger_account`, and otherwise share the remainder.
+    pub items: Vec<String>,
+    /// The ledger account of the remainder.
+    pub ledger_account: Option<String>,
+}
+
+/// A booking that a file itemises.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct FileBatch {
+    /// The bank's reference for the whole booking.
+    pub reference: Option<String>,
+    /// The positions of its parts in the file.
+    pub positions: Vec<u32>,
 }
 
 /// The account of a statement, as the file and the client identify it.

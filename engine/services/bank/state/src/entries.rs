@@ -62,6 +62,7 @@ pub(crate) fn book_line(
 ) -> Result<(), SqlError> {
     let is_counted = !matches!(row.state, State::PossibleDuplicate | State::Discarded);
     let credits = row.matched.iter().flat_map(|matched| &matched.postings);
+    let credits = credits.chain(&row.split);
     let wanted = (is_counted && !row.is_provisional()).then(|| Vec::from_iter(credits.cloned()));
     if row.is_frozen || wanted == row.booked {
         return row.save(change);
@@ -93,6 +94,7 @@ pub(crate) fn book_line(
 fn describe(row: &Row) -> String {
     let purpose = match &row.matched {
         Some(matched) => &matched.description,
+        None if row.batch.is_some() => "Replaced by its parts",
         None if row.state == State::Discarded => "Discarded bank line",
         None if row.booked.is_some() => "Match undone",
         None => "",

@@ -2,7 +2,7 @@
 //!
 //! These invariants hold after every command:
 //! - An account's ledger entries add up to its opening balance plus its booked lines, however they are matched.
-//! - A line has at most one match, whose postings add up to the line's amount.
+//! - A line has at most one match, whose postings and split parts add up to the line's amount.
 //! - Entries are only added. A change to a line is booked as the difference to its earlier entries.
 //!
 //! `holdfast-bank` has the handlers, and re-exports the stable items.
@@ -15,6 +15,7 @@ mod duplicates;
 pub mod entries;
 pub mod line;
 pub mod participant;
+pub mod rules;
 pub mod text;
 
 pub use account::{Account, Balance, Totals, totals};
@@ -25,6 +26,8 @@ use line::{Row, State};
 
 /// The data version that introduced the bank book.
 pub const SINCE: u32 = 20;
+/// The data version that introduced splits, rules and batches.
+pub const EXTENDED_SINCE: u32 = 30;
 
 pub fn json(value: &impl serde::Serialize) -> String {
     serde_json::to_string(value).expect("plain data encodes")

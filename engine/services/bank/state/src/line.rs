@@ -68,6 +68,15 @@ pub struct Row {
     /// The match, in the state `Matched`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub matched: Option<Match>,
+    /// The ledger accounts that share the line with a participant's match, and their credits.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub split: Vec<(String, i64)>,
+    /// The id of the rule that has matched the line.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rule: Option<String>,
+    /// The batch whose parts are booked instead of this line, which is their sum and is discarded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub batch: Option<i64>,
     /// The reason, while the line is open.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub review: Option<Review>,
@@ -97,6 +106,11 @@ pub fn format_bit(format: Option<Format>) -> i64 {
     format.map_or(1, |format| 2 << format as u32)
 }
 
+/// Adds up the amounts of items or postings.
+pub(crate) fn total(amounts: &[(String, i64)]) -> i64 {
+    amounts.iter().map(|(_, amount)| amount).sum()
+}
+
 impl Row {
     #[doc(hidden)]
     pub fn new(id: String, account: &Account, file: i64, report: Report) -> Row {
@@ -109,6 +123,9 @@ impl Row {
             state: State::Unmatched,
             service: String::new(),
             matched: None,
+            split: Vec::new(),
+            rule: None,
+            batch: None,
             review: None,
             is_dismissed: false,
             is_manual: false,
@@ -152,8 +169,30 @@ impl Row {
         }
     }
 
+    /// Returns whether the line waits for review, and no operator has decided about it.
+    pub fn is_undecided(&self) -> bool {
+        self.state == State::Unmatched && !self.is_manual
+    }
+
+    /// Returns whether the line is matched again once a statement has confirmed it.
+    pub(crate) fn needs_final_match(&self) -> bool {
+        let is_provisional = (self.matched.as_ref()).is_some_and(|matched| matched.is_provisional);
+        is_provisional || self.is_undecided() || self.state == State::Contradictory
+    }
+
+    /// Returns the booking with another amount, for a participant that has only a part of it.
+    pub(crate) fn part(&self, amount: i64) -> Line {
+        let mut line = self.line().clone();
+        line.amount = amount;
+        line
+    }
+
     pub(crate) fn set_match(&mut self, service: &str, matched: Match) {
-        let credits: i64 = matched.postings.iter().map(|(_, amount)| amount).sum();
+        self.set_split(service, matched, Vec::new());
+    }
+
+    pub(crate) fn set_split(&mut self, service: &str, matched: Match, split: Vec<(String, i64)>) {
+        let credits = total(&matched.postings) + total(&split);
         assert!(
             matched.postings.is_empty() || credits == self.line().amount,
             "the postings of a match add up to its line: {matched:?}"
@@ -161,6 +200,8 @@ impl Row {
         self.state = State::Matched;
         self.service = service.to_owned();
         self.matched = Some(matched);
+        self.split = split;
+        self.rule = None;
         self.review = None;
         self.is_dismissed = false;
         self.revision += 1;
@@ -170,6 +211,8 @@ impl Row {
         self.state = state;
         self.service = service.to_owned();
         self.matched = None;
+        self.split.clear();
+        self.rule = None;
         self.review = Some(review);
     }
 

@@ -3,7 +3,10 @@
 use crate::{Account, Totals};
 use holdfast_money::Currency;
 use holdfast_statement::{Format, Line};
-use holdfast_tables::{Change, Reader, SqlError, rejection::Applied};
+use holdfast_tables::{
+    Change, Reader, SqlError,
+    rejection::{Applied, invalid},
+};
 use serde::{Deserialize, Serialize};
 
 /// A service that matches bank lines. Methods with a [`Change`] run inside the bank book's command, and must be
@@ -56,6 +59,19 @@ pub trait Participant: Send + Sync + 'static {
         items: &[String],
     ) -> Applied<Match>;
 
+    /// Returns the amount that pays items in full.
+    fn outstanding(
+        &self,
+        _tables: Reader<'_>,
+        _currency: Currency,
+        _items: &[String],
+    ) -> Applied<i64> {
+        Err(invalid(format!(
+            "{} cannot be part of a split",
+            self.name()
+        )))
+    }
+
     /// Undoes its match of a line.
     fn unmatch(
         &self,
@@ -95,6 +111,8 @@ pub struct Context<'a> {
     pub data: &'a str,
     /// The account of the lines.
     pub account: &'a Account,
+    /// Whether the matching of data version 30 applies.
+    pub is_extended: bool,
 }
 
 /// A bank account in a participant's settings.
@@ -136,6 +154,8 @@ pub enum Verdict {
     Matched(Match),
     /// The line may be its own, but an operator must decide.
     Review(Review),
+    /// Like `Review`, but at most the amount suggests that the line is its own. A rule may take the line.
+    Suggestion(Review),
     /// The line names one of its payments and contradicts it, for this reason.
     Contradiction(String),
     /// The line does not concern it.

@@ -17,11 +17,14 @@ const CHARGES: [u16; 4] = [564, 567, 661, 698];
 const LINE_LENGTH: usize = 80;
 
 pub(crate) fn is_bai2(text: &str) -> bool {
-    let fields: Vec<&str> = text.splitn(6, ',').collect();
-    let has_digits = |field: &str, length| {
-        field.len() == length && field.bytes().all(|byte| byte.is_ascii_digit())
+    let fields: Vec<&str> = text.splitn(6, ',').map(str::trim).collect();
+    let is_date = |field: &str| field.len() == 6 && field.bytes().all(|byte| byte.is_ascii_digit());
+    // The standard has HHMM, but banks add seconds and colons, or drop a leading zero.
+    let is_time = |field: &str| {
+        let digits = field.replace(':', "");
+        matches!(digits.len(), 0 | 3..=6) && digits.bytes().all(|byte| byte.is_ascii_digit())
     };
-    matches!(fields[..], ["01", _, _, date, time, _] if has_digits(date, 6) && (time.is_empty() || has_digits(time, 4)))
+    matches!(fields[..], ["01", _, _, date, time, _] if is_date(date) && is_time(time))
 }
 
 fn error(line: usize, cause: impl Into<String>) -> StatementError {

@@ -1,7 +1,8 @@
 //! Turns the entries of camt.052, camt.053 and camt.054 into lines.
 
 use crate::{
-    Balance, File, Format, InvoiceKey, Line, Options, Return, Statement, StatementError,
+    Balance, BatchEntry, File, Format, InvoiceKey, Line, Options, Return, Statement,
+    StatementError,
     legacy::{Booking, PayoutIds},
     values::{is_reference, one_line, reference, without_spaces},
 };
@@ -20,6 +21,7 @@ pub(crate) fn read(bytes: &[u8], options: &Options) -> Result<File, StatementErr
 
     let mut remittances = report.remittances.into_iter();
     let mut ids = PayoutIds::default();
+    let mut batches = 0;
     for source in report.statements {
         let first = file.statements.len();
         let empty = |currency| Statement {
@@ -62,6 +64,11 @@ pub(crate) fn read(bytes: &[u8], options: &Options) -> Result<File, StatementErr
                 .map(|opening| opening.amount);
             let parts = split(&entry);
             file.skipped += u32::from(parts.is_empty());
+            let batch = (parts.len() > 1).then(|| BatchEntry {
+                number: batches,
+                reference: entry.reference.as_deref().and_then(reference),
+            });
+            batches += u32::from(batch.is_some());
             for (amount, range) in parts {
                 let part = Part {
                     entry: &entry,
@@ -69,6 +76,7 @@ pub(crate) fn read(bytes: &[u8], options: &Options) -> Result<File, StatementErr
                     texts: &texts[range],
                 };
                 let mut line = part.line(date, amount);
+                line.part_of.clone_from(&batch);
                 line.legacy_id =
                     Some(ids.next(&source.account, opening, &entry, part.details, &line));
                 line.invoice_key = Some(part.invoice_key(&source.account, &line));

@@ -1,5 +1,6 @@
 //! Reads bank statements exported as tables.
 
+mod balances;
 mod columns;
 mod currency;
 mod layout;
@@ -7,14 +8,15 @@ mod rows;
 mod words;
 
 use crate::{
-    Balance, File, Format, InvoiceKey, Line, Options, Statement, StatementError,
+    File, Format, InvoiceKey, Line, Options, Statement, StatementError,
     legacy::Booking,
     values::{is_reference, minor_units, one_line, reference, without_spaces},
 };
+use balances::Rows;
 use columns::Columns;
 use holdfast_money::{
     Currency, Date, Number, iban,
-    table::{Currencies, Figure, Mark, Record, Table},
+    table::{Currencies, Record, Table},
 };
 use rows::{Amount, Reader};
 use std::collections::BTreeMap;
@@ -29,19 +31,21 @@ pub(crate) fn read(bytes: &[u8], options: &Options) -> Result<File, StatementErr
     let mut columns = Columns::of(&table.header.cells);
     columns.detect_currencies(&table);
     let reader = Reader::new(&table, &columns, &options.table)?;
-    let (unbooked, mut rows): (Vec<&Record>, Vec<&Record>) =
+    let (unbooked, rows): (Vec<&Record>, Vec<&Record>) =
         table.rows.iter().partition(|row| reader.is_unbooked(row));
-    rows.retain(|row| reader.is_booking(row));
+    let (rows, others): (Vec<&Record>, Vec<&Record>) =
+        rows.into_iter().partition(|row| reader.is_booking(row));
     columns.resolve_accounts(&table, &rows);
 
     let mut reader = Reader::new(&table, &columns, &options.table)?;
     reader.direction = reader.find_direction(&rows)?;
+    reader.check_card(&rows)?;
     let titles = currency::of_titles(&table);
     let title_account = account_in_titles(&table);
     let legacy = Legacy::of(&table);
 
     let mut indexes = BTreeMap::new();
-    let mut groups: Vec<(Statement, Vec<Option<i64>>)> = Vec::new();
+    let mut groups: Vec<Rows> = Vec::new();
     for row in rows {
         reader.check_status(row)?;
         let amount = reader.amount(row)?;
@@ -64,23 +68,24 @@ pub(crate) fn read(bytes: &[u8], options: &Options) -> Result<File, StatementErr
         let index = *indexes
             .entry((account, currency.code()))
             .or_insert_with(|| {
-                groups.push((Statement::new(account, currency), Vec::new()));
+                groups.push(Rows {
+                    reader: &reader,
+                    statement: Statement::new(account, currency),
+                    records: Vec::new(),
+                });
                 groups.len() - 1
             });
-        groups[index].0.lines.push(line);
-        groups[index]
-            .1
-            .push(running_balance(&reader, row, currency));
+        groups[index].statement.lines.push(line);
+        groups[index].records.push(row);
     }
 
     let mut file = File::new(Format::Csv);
     file.skipped = unbooked.len() as u32;
-    for (mut statement, balances) in groups {
-        let balances: Option<Vec<i64>> = balances.into_iter().collect();
-        (statement.opening, statement.closing) = balances
-            .and_then(|balances| ends(&statement.lines, &balances))
-            .unzip();
-        file.statements.push(statement);
+    for group in groups {
+        file.statements.push(group.finish()?);
+    }
+    if let [statement] = &mut file.statements[..] {
+        balances::check_labelled(&reader, &others, statement)?;
     }
     Ok(file)
 }
@@ -154,49 +159,6 @@ fn account_in_titles(table: &Table) -> Option<String> {
     pieces
         .find_map(|piece| iban(piece.trim()).ok())
         .or_else(|| titles.iter().find_map(labelled))
-}
-
-/// Returns the balance after a row, unless it is unreadable or includes a fee that the amount omits.
-fn running_balance(reader: &Reader, row: &Record, currency: Currency) -> Option<i64> {
-    let is_zero = |cell: &str| {
-        Figure::parse(cell).and_then(|figure| figure.value(Some(Mark::Point))) == Some(Number::ZERO)
-    };
-    let column = reader
-        .columns
-        .best(Role::Balance)
-        .filter(|_| reader.columns.cells(row, Role::Fee).all(is_zero))?;
-    let (number, label) = reader.marks.read(reader.table, row, column.index).ok()??;
-    let is_overdrawn =
-        number > Number::ZERO && words::direction(&label) == Some(words::Direction::Out);
-    currency.exact(if is_overdrawn { -number } else { number })
-}
-
-/// Returns the opening and the closing balance if the running balances form a chain in exactly one order of the rows.
-fn ends(lines: &[Line], balances: &[i64]) -> Option<(Balance, Balance)> {
-    let chain = |rows: &[(&Line, &i64)]| {
-        let is_chain = rows.windows(2).all(|pair| {
-            pair[0].0.date <= pair[1].0.date && pair[0].1 + pair[1].0.amount == *pair[1].1
-        });
-        let (first, after_first) = rows.first().filter(|_| is_chain)?;
-        let (last, after_last) = rows.last()?;
-        Some((
-            Balance {
-                amount: **after_first - first.amount,
-                date: first.date,
-            },
-            Balance {
-                amount: **after_last,
-                date: last.date,
-            },
-        ))
-    };
-    let mut rows: Vec<(&Line, &i64)> = lines.iter().zip(balances).collect();
-    let oldest_first = chain(&rows);
-    rows.reverse();
-    match (oldest_first, chain(&rows)) {
-        (Some(one), Some(other)) if one != other => None,
-        (one, other) => one.or(other),
-    }
 }
 
 /// The parts of a table on which the ids of invoices are based.

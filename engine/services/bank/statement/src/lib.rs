@@ -205,6 +205,19 @@ pub struct Line {
     /// For camt, MT940 and CSV, how invoices identified the line before data version 20. Not serialized.
     #[serde(skip)]
     pub invoice_key: Option<InvoiceKey>,
+    /// For camt, the booking of which the line is one of several parts. Not serialized.
+    #[serde(skip)]
+    pub part_of: Option<BatchEntry>,
+}
+
+/// A booking that gives several lines.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct BatchEntry {
+    /// Its number among the file's batches.
+    pub number: u32,
+    /// The bank's reference for the whole booking.
+    pub reference: Option<String>,
 }
 
 impl Line {
@@ -223,6 +236,7 @@ impl Line {
             returned: None,
             legacy_id: None,
             invoice_key: None,
+            part_of: None,
         }
     }
 }

@@ -4,7 +4,7 @@
 mod create;
 
 use clap::{Args, Subcommand};
-use holdfast_api::{client::decode, percent_encode, typed::members};
+use holdfast_api::{percent_encode, typed::members};
 use holdfast_cli::{
     Connection, Failure, finish,
     os::{Output, exists, files::read_input},
@@ -22,13 +22,10 @@ use std::{
     io::{self, Write},
     path::{Path, PathBuf},
     process::ExitCode,
-    time::Duration,
 };
 
 /// The maximum size of an input file, in bytes.
 const MAX_FILE_BYTES: u64 = 64 << 20;
-/// The timeout for importing a bank statement.
-const STATEMENT_TIMEOUT: Duration = Duration::from_secs(120);
 
 #[derive(Debug, Subcommand)]
 pub enum Invoices {
@@ -60,7 +57,7 @@ pub enum Invoices {
         /// UBL, CII, or a PDF with Factur-X; `-` reads standard input
         file: PathBuf,
     },
-    /// Import a bank statement and match its lines to invoices; lines already imported are skipped
+    /// Alias of `engine bank import` that shows the lines which concern invoices
     Statement {
         /// camt, MT940, BAI2, OFX, CSV, or a ZIP file of these; `-` reads standard input
         file: PathBuf,
@@ -279,9 +276,8 @@ fn read(file: &Path, connection: &Connection) -> Result<(), Failure> {
 }
 
 async fn import(file: &Path, host: &Host, connection: &Connection) -> Result<(), Failure> {
-    let call = upload(Method::POST, ImportStatement::PATH, contents(file)?);
-    let client = connection.client_for(host, Some(STATEMENT_TIMEOUT)).await?;
-    let reply: StatementReply = decode(&client.once(call).await?)?;
+    let reply: StatementReply =
+        holdfast_cli::upload::upload(host, connection, file, ImportStatement::PATH, &[]).await?;
     Ok(match connection.json {
         true => print_json(&reply),
         false => io::stdout().write_all(reply.text().as_bytes()),

@@ -1,4 +1,6 @@
-//! Bank statements, and the lines that concern invoices.
+//! Aliases of the bank book's operations, which show only the lines that concern invoices.
+//!
+//! They also serve the lines from before data version 20, and clusters in which a member is that old.
 
 use super::{
     AtRow, Named, OF_CHANGES, OF_READS, PAGE, Page, READS, WRITES, command, outcome, propose,
@@ -71,7 +73,7 @@ impl ImportStatement {
         Method::POST,
         [
             "invoicesImportStatement",
-            "Import a bank statement and match its lines to invoices; lines already imported are skipped",
+            "Alias of `engine bank import` that shows the lines which concern invoices",
             "camt.052, camt.053, camt.054, MT940, MT942, BAI2, OFX or CSV, or a ZIP file of these.",
         ],
         Reply::json::<StatementReply>("The lines, each matched or with candidate invoices."),
@@ -233,7 +235,7 @@ operations! {
         Operation::read::<Self>(
             "invoicesBankLines",
             READS,
-            "List unmatched bank statement lines",
+            "Alias of `engine bank lines` for the lines that concern invoices",
             "A page of lines, oldest first.",
         )
         .refusing(OF_READS)
@@ -247,7 +249,7 @@ operations! {
             Method::POST,
             "invoicesAssign",
             WRITES,
-            "Record a bank statement line as a payment of invoices",
+            "Alias of `engine bank assign --invoices`",
             Reply::json::<BankLine>("The line."),
         )
         .refusing(OF_CHANGES)
@@ -262,7 +264,7 @@ operations! {
             Method::POST,
             "invoicesDismiss",
             WRITES,
-            "Dismiss a bank statement line that is not an invoice payment",
+            "Remove a line from `bank-lines`; prefer `engine bank assign --ledger-account`, which also books it",
             Reply::json::<BankLine>("The line."),
         )
         .refusing(OF_CHANGES)

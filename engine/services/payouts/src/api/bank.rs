@@ -391,13 +391,13 @@ operations! {
         show: |page| page.items.iter().map(|it| format!("{}  {}", it.read, it.text())).collect();
 
     Unmatched: ListRequest => Page<BankLine>, at "/v1/payouts/lines", by unmatched,
-        reading::<Self>("payoutsUnmatched", "List unmatched bank statement lines with their candidate payouts",
+        reading::<Self>("payoutsUnmatched", "Alias of `engine bank lines` for the accounts of payouts, with candidate payouts",
             "A page of lines, oldest first.")
             .verb("unmatched", &[]), header: "ID  ACCOUNT  DATE  AMOUNT  TEXT",
         show: |page| page.items.iter().map(show::line).collect();
 
     Assign: AssignRequest => (), at "/v1/payouts/lines/{line}/assign", by assign,
-        posting::<Self>("payoutsAssign", TREASURY, "Assign a bank statement line to payouts, a file or a ledger account",
+        posting::<Self>("payoutsAssign", TREASURY, "Alias of `engine bank assign` for the accounts of payouts",
             Reply::nothing("The line was matched."))
             .with_body::<Self>("The payouts, the file or the account.").verb("assign", &[]);
 

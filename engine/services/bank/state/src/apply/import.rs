@@ -11,7 +11,7 @@ use crate::{
 };
 use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params, rejection::Applied};
-use std::collections::{BTreeMap, btree_map::Entry};
+use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
 use xxhash_rust::xxh3::xxh3_128;
 
 /// A stored line that no position of the file stands for yet.
@@ -209,12 +209,10 @@ impl ApplyContext<'_, '_> {
             row.reports.push(report);
         }
 
-        let is_provisional = (row.matched.as_ref()).is_some_and(|matched| matched.is_provisional);
-        let is_unmatched = row.state == State::Unmatched && !row.is_manual;
         let needs_matching = if is_better {
-            is_provisional || is_unmatched || row.state == State::Contradictory
+            row.needs_final_match()
         } else {
-            is_new_format && is_unmatched
+            is_new_format && row.is_undecided()
         };
         Ok(Incoming {
             position: None,
@@ -291,6 +289,7 @@ impl ApplyContext<'_, '_> {
         mut incoming: Vec<Incoming>,
     ) -> Result<Vec<Imported>, SqlError> {
         let mut results = Vec::new();
+        let loaded = BTreeSet::from_iter(incoming.iter().map(|line| line.row.place));
         // A reversal looks for its original in the tables, so it is a run of its own.
         let is_plain = |line: &Incoming| line.row.line().returned.is_none();
         for run in incoming.chunk_by_mut(|one, next| is_plain(one) && is_plain(next)) {
@@ -300,6 +299,9 @@ impl ApplyContext<'_, '_> {
             for line in run {
                 let is_new = line.row.place == 0 && line.row.booked.is_none();
                 if line.is_changed {
+                    if self.is_extended {
+                        self.replace_by_parts(account, &mut line.row, &loaded)?;
+                    }
                     // Only the lookup above needs it.
                     line.row.reports[0].line.legacy_id = None;
                     book_line(self.change, account, &mut line.row)?;

@@ -4,12 +4,15 @@ use super::{ApplyContext, changed};
 use crate::{
     Account, Imported, Row, State, account,
     entries::book_line,
-    line,
+    line::{self, total},
     participant::{Match, Offer, Participant, Review, Verdict},
+    rules::{self, RuleSet},
     text::{folded_key, key},
 };
+use holdfast_money::Currency;
 use holdfast_statement::Line;
 use holdfast_tables::{SqlError, params, rejection::Applied};
+use std::collections::BTreeSet;
 
 /// The number of days for which a payment can be reversed: 13 months, as for an unauthorised direct debit.
 const REVERSAL_DAYS: i64 = 400;
@@ -45,6 +48,52 @@ fn agreement(reversal: &Line, original: &Line) -> usize {
     signs.into_iter().filter(|agrees| *agrees).count()
 }
 
+fn negated(postings: &[(String, i64)]) -> Vec<(String, i64)> {
+    let postings = postings.iter();
+    postings
+        .map(|(name, credit)| (name.clone(), -credit))
+        .collect()
+}
+
+/// Assigns a fee of the bank, or a line on whose ledger account all matching rules agree.
+fn apply_rules(rules: &RuleSet, currency: Currency, row: &mut Row) {
+    let (name, description, rule) = if row.line().is_charge {
+        let name = format!("expenses:bank-fees:{currency}");
+        (name, "Bank charges".to_owned(), None)
+    } else {
+        let matching = rules.matching(row.line(), currency);
+        let Some((first, others)) = matching.split_first() else {
+            return;
+        };
+        let mut others = others.iter();
+        if let Some(other) = others.find(|other| other.ledger_account != first.ledger_account) {
+            let reason = format!(
+                "rule `{}` assigns it to {}, but rule `{}` to {}",
+                first.id, first.ledger_account, other.id, other.ledger_account
+            );
+            let candidates = Vec::new();
+            let service = std::mem::take(&mut row.service);
+            return row.set_open(State::Unmatched, &service, Review { reason, candidates });
+        }
+        let description = format!("Rule {}", first.id);
+        (
+            first.ledger_account.clone(),
+            description,
+            Some(first.id.clone()),
+        )
+    };
+
+    let matched = Match {
+        items: Vec::new(),
+        postings: vec![(name, row.line().amount)],
+        description,
+        // The statement may say more about the line than its notification.
+        is_provisional: row.is_provisional(),
+    };
+    row.set_match("", matched);
+    row.rule = rule;
+}
+
 impl ApplyContext<'_, '_> {
     /// Matches lines, or gives the reason why they wait for review. The caller books and stores them.
     pub(super) fn match_rows(
@@ -64,26 +113,37 @@ impl ApplyContext<'_, '_> {
             }
         }
 
+        let mut claimed = BTreeSet::new();
         for participant in self.participants {
-            self.offer(&**participant, account, &mut open, false)?;
+            claimed.extend(self.offer(&**participant, account, &mut open, false)?);
             open.retain(|row| row.state == State::Unmatched);
+        }
+
+        // A line that may be a participant's payment needs an operator, whatever the rules say.
+        open.retain(|row| !claimed.contains(&row.id));
+        if self.is_extended && !open.is_empty() {
+            let rules = RuleSet::new(rules::all(self.tables())?);
+            for row in open {
+                apply_rules(&rules, account.currency, row);
+            }
         }
         Ok(())
     }
 
+    /// Offers lines to a participant. Returns the ids of those that it wants reviewed because they may be its own.
     fn offer(
         &mut self,
         participant: &dyn Participant,
         account: &Account,
         rows: &mut [&mut Row],
         is_repeated: bool,
-    ) -> Result<(), SqlError> {
+    ) -> Result<Vec<String>, SqlError> {
         let service = participant.name();
         let is_allowed =
             |row: &&mut &mut Row| !row.reports[0].is_restricted || account.owner != service;
         let rows = Vec::from_iter(rows.iter_mut().filter(is_allowed));
         if rows.is_empty() {
-            return Ok(());
+            return Ok(Vec::new());
         }
 
         let offers = Vec::from_iter(rows.iter().map(|row| Offer {
@@ -95,10 +155,15 @@ impl ApplyContext<'_, '_> {
         })?;
         assert_eq!(verdicts.len(), rows.len(), "each line has a verdict");
 
+        let mut claimed = Vec::new();
         for (row, verdict) in rows.into_iter().zip(verdicts) {
             match verdict {
                 Verdict::Matched(matched) => row.set_match(service, matched),
-                Verdict::Review(review) => row.set_open(State::Unmatched, service, review),
+                Verdict::Review(review) => {
+                    claimed.push(row.id.clone());
+                    row.set_open(State::Unmatched, service, review);
+                }
+                Verdict::Suggestion(review) => row.set_open(State::Unmatched, service, review),
                 Verdict::Contradiction(reason) => {
                     let candidates = Vec::new();
                     row.set_open(State::Contradictory, service, Review { reason, candidates });
@@ -106,7 +171,7 @@ impl ApplyContext<'_, '_> {
                 Verdict::Unrelated => {}
             }
         }
-        Ok(())
+        Ok(claimed)
     }
 
     /// Undoes the effect of the line that a reversal refers to. Returns whether it has found that line.
@@ -127,9 +192,8 @@ impl ApplyContext<'_, '_> {
                 row.set_match("", offset(description));
             }
             Some(matched) if matched.items.is_empty() => {
-                let postings = matched.postings.iter();
                 let reversed = Match {
-                    postings: (postings.map(|(name, credit)| (name.clone(), -credit))).collect(),
+                    postings: negated(&matched.postings),
                     description,
                     ..Match::default()
                 };
@@ -141,13 +205,19 @@ impl ApplyContext<'_, '_> {
                 else {
                     return Ok(false);
                 };
+                let split = negated(&original.split);
+                let line = &row.part(row.line().amount - total(&split));
+                let offer = Offer {
+                    line,
+                    ..row.offer()
+                };
                 let reversed = self.delegate(&**owner, account, |change, context| {
-                    owner.reverse(change, context, &row.offer(), matched)
+                    owner.reverse(change, context, &offer, matched)
                 });
                 let Some(reversed) = reversed? else {
                     return Ok(false);
                 };
-                row.set_match(owner.name(), reversed);
+                row.set_split(owner.name(), reversed, split);
             }
         }
 
@@ -192,6 +262,22 @@ impl ApplyContext<'_, '_> {
         let best = scored.pop();
         let best = best.filter(|(best, _)| scored.last().is_none_or(|(next, _)| next < best));
         Ok(best.map(|(_, row)| row))
+    }
+
+    /// Matches waiting lines again, after the rules have changed.
+    pub(super) fn rematch_waiting(&mut self, lines: &[i64]) -> Applied<Vec<Imported>> {
+        let mut results = Vec::new();
+        for id in lines {
+            let mut row = line::row(self.tables(), *id)?;
+            if row.is_undecided() {
+                let mut account = row.account(self.tables())?;
+                self.match_rows(&mut account, vec![&mut row])?;
+                book_line(self.change, &mut account, &mut row)?;
+                account.save(self.change)?;
+                results.push(changed(&row));
+            }
+        }
+        Ok(results)
     }
 
     /// Offers a participant the latest open lines of its accounts again, since other files may have explained them.

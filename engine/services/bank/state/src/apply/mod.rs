@@ -1,12 +1,14 @@
 //! Applies commands, as pure functions of the tables and the command.
 
 mod accounts;
+mod batches;
 mod import;
 mod matching;
 mod review;
+mod split;
 
 use crate::{
-    Account, Command, Imported, Operation, Row,
+    Account, Command, EXTENDED_SINCE, Imported, Operation, Row,
     participant::{Context, Participant},
 };
 use holdfast_tables::{
@@ -48,6 +50,7 @@ pub fn apply(
         participants,
         now: command.now,
         data: &command.data,
+        is_extended: false,
         mutant,
     };
     context.apply(command.operation)
@@ -59,6 +62,8 @@ struct ApplyContext<'a, 'b> {
     participants: &'a [Box<dyn Participant>],
     now: u64,
     data: &'a BTreeMap<String, String>,
+    /// Whether the matching of data version 30 applies. Commands of older versions must replay to their old results.
+    is_extended: bool,
     mutant: Option<Mutant>,
 }
 
@@ -85,6 +90,7 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
             now: self.now,
             data: self.data.get(participant.name()).map_or("", String::as_str),
             account,
+            is_extended: self.is_extended,
         };
         self.change
             .delegate(participant.name(), |change| part(change, &context))
@@ -121,6 +127,20 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
                 self.change.execute(sql, [])?;
                 Ok(Vec::new())
             }
+            Operation::Extended(operation) => {
+                self.change.require_version(EXTENDED_SINCE)?;
+                self.is_extended = true;
+                self.apply(*operation)
+            }
+            Operation::Split { line, split } => self.review(&line, |context, account, row| {
+                context.split(account, row, split)
+            }),
+            Operation::RematchWaiting(lines) => self.rematch_waiting(&lines),
+            Operation::Batches {
+                account,
+                file,
+                batches,
+            } => self.record_batches(&account, file, batches),
         }
     }
 

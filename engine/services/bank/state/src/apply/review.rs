@@ -3,11 +3,10 @@
 use super::{ApplyContext, changed};
 use crate::{
     Account, Imported, Row, State, Target,
-    account::{BANK_PREFIX, SUSPENSE_PREFIX},
+    account::{check_assignable, is_reserved},
     entries::book_line,
-    line,
-    participant::{Match, Review},
-    text::is_currency,
+    line::{self, total},
+    participant::{Match, Offer, Review},
 };
 use holdfast_tables::rejection::{Applied, conflict, invalid, not_found};
 
@@ -56,10 +55,14 @@ fn check_unmatched(row: &Row) -> Applied {
     )))
 }
 
-/// Returns whether only statements may change a ledger account. Invoices also book on `assets:bank:EUR`.
-fn is_reserved(name: &str) -> bool {
-    let is_mirror = (name.strip_prefix(BANK_PREFIX)).is_some_and(|id| !is_currency(id));
-    is_mirror || name.starts_with(SUSPENSE_PREFIX) || name.starts_with("assets:in-transit:")
+/// Rejects a line that cannot be assigned.
+pub(super) fn check_open(row: &Row) -> Applied {
+    if row.batch.is_some() {
+        return Err(conflict(
+            "the line is the sum of a batch, whose parts are booked instead: assign those",
+        ));
+    }
+    check_unmatched(row)
 }
 
 pub(super) fn discard(row: &mut Row) -> Applied {
@@ -97,12 +100,15 @@ impl ApplyContext<'_, '_> {
     }
 
     pub(super) fn assign(&mut self, account: &Account, row: &mut Row, target: Target) -> Applied {
-        check_unmatched(row)?;
+        check_open(row)?;
         match target {
-            Target::LedgerAccount(name) if is_reserved(&name) => {
+            Target::LedgerAccount(name) if !self.is_extended && is_reserved(&name) => {
                 return Err(invalid("`ledger_account`: it mirrors a bank account"));
             }
-            Target::LedgerAccount(name) => row.assign_to_account("", name),
+            Target::LedgerAccount(name) => {
+                check_assignable(&name)?;
+                row.assign_to_account("", name);
+            }
             Target::Items(service, items) => {
                 let participant = self.participant(&service)?;
                 let matched = self.delegate(participant, account, |change, context| {
@@ -129,8 +135,13 @@ impl ApplyContext<'_, '_> {
 
         if !matched.items.is_empty() {
             let participant = self.participant(&row.service)?;
+            let line = &row.part(row.line().amount - total(&row.split));
+            let offer = Offer {
+                line,
+                ..row.offer()
+            };
             self.delegate(participant, account, |change, context| {
-                participant.unmatch(change, context, &row.offer(), &matched)
+                participant.unmatch(change, context, &offer, &matched)
             })?;
         }
         reopen(row);
@@ -164,6 +175,7 @@ impl ApplyContext<'_, '_> {
 
     pub(super) fn rematch(&mut self, account: &mut Account, row: &mut Row) -> Applied {
         check_unmatched(row)?;
+        row.batch = None;
         row.is_manual = false;
         row.is_dismissed = false;
         Ok(self.match_rows(account, vec![row])?)

@@ -3,7 +3,8 @@
 use super::{
     currency::of_sign,
     words::{
-        ANY_ACCOUNT, DUTCH_ROLES, FIELDS, FOREIGN, MORE_ROLES, ROLES, Role, VALUE_DATES, is_among,
+        ANY_ACCOUNT, ANY_NAME, COUNTERPARTY, DUTCH_ROLES, FIELDS, FOREIGN, LAST_DATES, MORE_ROLES,
+        ROLES, Role, VALUE_DATES, is_among,
     },
 };
 use holdfast_money::{
@@ -26,7 +27,9 @@ pub(super) struct Column {
     pub name: String,
     /// The currency in the header.
     pub currencies: Option<Currencies>,
-    is_mapped: bool,
+    pub is_mapped: bool,
+    /// Whether positive amounts are debits, as on the statement of a credit card.
+    pub is_inverted: bool,
     /// The index of the vocabulary, and that of the phrase in it.
     rank: (usize, usize),
 }
@@ -60,6 +63,7 @@ impl Column {
             },
             currencies,
             is_mapped: mapped.is_some(),
+            is_inverted: (cell.rsplit_once(MAPPED)).is_some_and(|(_, field)| field == "charge"),
             rank: if role == Role::Text { (0, 0) } else { rank },
         })
     }
@@ -71,6 +75,7 @@ impl Column {
             name: String::new(),
             currencies: None,
             is_mapped: false,
+            is_inverted: false,
             rank: LAST,
         }
     }
@@ -87,7 +92,8 @@ pub(super) struct Columns(Vec<Column>);
 impl Columns {
     /// Recognises the columns by their headers.
     pub fn of(header: &[String]) -> Columns {
-        let Columns(mut columns) = Columns::with(header, &[&ROLES, &DUTCH_ROLES, &MORE_ROLES]);
+        let Columns(mut columns) =
+            Columns::with(header, &[&ROLES, &DUTCH_ROLES, &MORE_ROLES, &LAST_DATES]);
         let group = |role| {
             if matches!(role, Role::Credit | Role::Debit) {
                 Role::Amount
@@ -108,6 +114,12 @@ impl Columns {
                 })
         };
         columns.retain(|column| column.is_mapped || !is_replaced(column.role));
+        if columns
+            .iter()
+            .any(|column| is_among(&column.name, COUNTERPARTY))
+        {
+            columns.retain(|column| !is_among(&column.name, ANY_NAME));
+        }
 
         let mut ends = Vec::new();
         for column in &mut columns {
@@ -116,6 +128,8 @@ impl Columns {
                 .trim_end_matches([')', ']']);
             column.currencies = column.currencies.take().or_else(|| of_sign(bracketed));
             if column.role == Role::Date && is_among(&column.name, VALUE_DATES) {
+                column.rank.0 = LAST.0 - 2;
+            } else if LAST_DATES.get(&column.name).is_some() {
                 column.rank.0 = LAST.0 - 1;
             }
             if column.role == Role::Text && MORE_ROLES.get(&column.name) == Some(Role::EndToEnd) {

@@ -3,7 +3,9 @@
 use super::{
     columns::{Column, Columns},
     currency::of_sign,
-    words::{BOOKED, DAY_FIRST, Direction, LABELS, Label, Role, direction},
+    words::{
+        BOOKED, CARDS, DAY_FIRST, Direction, LABELS, Label, REPAYMENTS, Role, direction, is_among,
+    },
 };
 use holdfast_money::{
     Date, Number,
@@ -50,7 +52,8 @@ impl<'a> Reader<'a> {
         for column in amounts.iter().chain([&date]) {
             table.refuse_twin(column.index)?;
         }
-        let numeric = amounts.iter().copied().chain(columns.all(Role::Balance));
+        let numeric = [Role::Balance, Role::Fee, Role::Net].map(|role| columns.all(role));
+        let numeric = amounts.iter().copied().chain(numeric.into_iter().flatten());
         let marks = Marks::of(table, numeric.map(|column| column.index)).requiring(options.decimal);
         let dates = columns
             .all(Role::Date)
@@ -93,7 +96,9 @@ impl<'a> Reader<'a> {
         }
         let [
             amount @ Column {
-                role: Role::Amount, ..
+                role: Role::Amount,
+                is_inverted: false,
+                ..
             },
         ] = self.amounts[..]
         else {
@@ -150,6 +155,64 @@ impl<'a> Reader<'a> {
         })
     }
 
+    /// Returns whether the file states the direction of its amounts other than by their signs.
+    pub fn has_explicit_direction(&self) -> bool {
+        let is_explicit = |column: &&Column| column.role != Role::Amount || column.is_inverted;
+        self.direction.is_some() || self.amounts.iter().any(is_explicit)
+    }
+
+    /// Rejects the statement of a card if its purchases seem to be positive, unless `columns` says how to read them.
+    pub fn check_card(&self, rows: &[&Record]) -> Result<(), SheetError> {
+        let column = self.amounts[0];
+        if column.is_mapped || self.has_explicit_direction() {
+            return Ok(());
+        }
+
+        let is_card = |cell: &str| is_among(&key(cell), CARDS);
+        let card = self
+            .table
+            .header
+            .cells
+            .iter()
+            .position(|cell| is_card(cell));
+        let mut titles = self.table.titles.iter().flat_map(Record::filled);
+        let has_title = titles.any(|cell| {
+            let label = cell
+                .split(|letter: char| letter == ':' || letter == 'X' || letter.is_ascii_digit());
+            label.take(1).any(is_card)
+        });
+        let repayments = Vec::from_iter(REPAYMENTS.split('|').map(key));
+        let is_repayment = |row: &Record| {
+            let mut texts = self.columns.cells(row, Role::Text);
+            let has_payer = [Role::Payer, Role::Party]
+                .iter()
+                .any(|role| self.columns.cells(row, *role).next().is_some());
+            !has_payer && texts.any(|text| repayments.contains(&key(text)))
+        };
+        let is_all_card = has_title || rows.iter().any(|row| is_repayment(row));
+
+        // Most transactions of a card are purchases, and a repayment has the other sign.
+        let mut credits = Vec::new();
+        let mut debits = 0;
+        for row in rows {
+            if is_all_card || card.is_some_and(|index| row.get(index).is_some()) {
+                if (self.amount(row)?.number > Number::ZERO) == is_repayment(row) {
+                    debits += 1;
+                } else {
+                    credits.push(row);
+                }
+            }
+        }
+        if credits.len() <= debits {
+            return Ok(());
+        }
+        let name = self.table.header.get(column.index).unwrap_or_default();
+        let cause = format!(
+            "seems to be from a card whose purchases are positive: set `columns` to `charge={name}` if so, or else to `amount={name}`"
+        );
+        Err(self.table.error(credits[0], column.index, cause))
+    }
+
     /// Returns whether the row's status says that no money moved.
     pub fn is_unbooked(&self, row: &Record) -> bool {
         let mut cells = self
@@ -194,7 +257,7 @@ impl<'a> Reader<'a> {
                 .first()
                 .is_some_and(|word| LABELS.get(word) == Some(Label::Total))
         };
-        let is_balance = |cell: &str| label(cell) == Some(Label::Balance);
+        let is_balance = |cell: &str| matches!(label(cell), Some(Label::Opening | Label::Closing));
         // `Balance on 31.01.2027` contains a date but is not a booking.
         let day = date
             .filter(|cell| !starts_as_total(cell))
@@ -264,6 +327,16 @@ impl<'a> Reader<'a> {
         let is_negated = match column.role {
             Role::Debit => !self.debits_are_signed,
             Role::Credit => false,
+            _ if column.is_inverted => {
+                // A mark for credits may be in a column without a header. Elsewhere, `CR` may be a country.
+                let mut cells = row.cells.iter().enumerate();
+                let is_marked = cells.any(|(index, cell)| {
+                    self.table.header.get(index).is_none() && cell.eq_ignore_ascii_case("CR")
+                });
+                let is_credit =
+                    is_marked || in_cell.or(self.direction(row)?) == Some(Direction::In);
+                number < Number::ZERO || !is_credit
+            }
             _ => number > Number::ZERO && in_cell.or(self.direction(row)?) == Some(Direction::Out),
         };
         Ok(Amount {

@@ -24,6 +24,10 @@ pub(super) enum Role {
     Batch,
     Status,
     Fee,
+    /// The amount after the fee.
+    Net,
+    /// A column that `columns` excludes.
+    Ignored,
     Text,
 }
 
@@ -149,7 +153,8 @@ pub(super) fn direction(cell: &str) -> Option<Direction> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Label {
     Unbooked,
-    Balance,
+    Opening,
+    Closing,
     /// A summary row if it has no date. With a date, the word may be a name.
     Total,
 }
@@ -161,8 +166,12 @@ pub(super) static LABELS: LazyLock<Vocabulary<Label>> = LazyLock::new(|| {
             "pending|declined|failed|cancelled|canceled|reverted|vorgemerkt|umsatz vorgemerkt|offen|ausstehend|abgelehnt|en attente|en cours|refusé|annulé|denied|rejected|refused|expired|reversed|returned|void|voided|removed|deleted|blocked|held|on hold|scheduled|processing|in progress|initiated|authorized|authorised|unpaid|uncleared|unclaimed|under review|reserved|draft|error|pdng|storniert|fehlgeschlagen|abgebrochen|abgelaufen|zurückgewiesen|verweigert|rückgängig gemacht|in bearbeitung|geplant|nicht gebucht|refusée|annulée|rejeté|rejetée|échoué|échec|expiré|à venir|in behandeling|in afwachting|geweigerd|afgewezen|geannuleerd|mislukt|verlopen|gereserveerd|pendiente|rechazado|rechazada|denegado|cancelado|cancelada|fallido|in sospeso|in attesa|rifiutato|annullato|fallito|non contabilizzato|pendente|recusado|oczekująca|odrzucona|anulowana|blokada|čekající|nezaúčtováno|zamítnuto|zrušeno|blokace|függőben|elutasítva|elutasított|visszavonva|sikertelen|reserverat|reserveret|reservert|venter|afvist|avvist",
         ),
         (
-            Label::Balance,
-            "opening balance|closing balance|starting balance|beginning balance|ending balance|balance brought forward|balance carried forward|anfangssaldo|endsaldo|schlusssaldo|alter kontostand|neuer kontostand|solde initial|solde final|ancien solde|nouveau solde",
+            Label::Opening,
+            "opening balance|starting balance|beginning balance|previous balance|balance brought forward|anfangssaldo|alter kontostand|alter saldo|solde initial|ancien solde|solde précédent|beginsaldo|saldo anterior|saldo inicial|saldo iniziale",
+        ),
+        (
+            Label::Closing,
+            "closing balance|ending balance|balance carried forward|endsaldo|schlusssaldo|neuer kontostand|neuer saldo|solde final|nouveau solde|eindsaldo|saldo final|saldo finale",
         ),
         (
             Label::Total,
@@ -206,7 +215,8 @@ pub(super) static MORE_ROLES: LazyLock<Vocabulary<Role>> = LazyLock::new(|| {
             Role::Balance,
             "running bal|account balance|ledger balance|balance after transaction|saldo contabile|saldo po operacji|saldo po transakcji|zůstatek|zostatok|egyenleg|új könyvelt egyenleg|bokfört saldo|guthaben",
         ),
-        (Role::Fee, "fee|fees|gebühr|frais"),
+        (Role::Fee, "fee|fees|fee amount|gebühr|gebühren|frais"),
+        (Role::Net, "net|net amount|netto|total amount"),
         (
             Role::Currency,
             "payment currency|account currency|currency code|amount currency|cur|curr|monn|wkz|währungscode|divisa|moneda|moeda|waluta|měna|měna účtu|pénznem|devizanem|deviza|valuutta",
@@ -221,7 +231,7 @@ pub(super) static MORE_ROLES: LazyLock<Vocabulary<Role>> = LazyLock::new(|| {
         ),
         (
             Role::Party,
-            "counter party|partnername|naam van de tegenpartij|naam tegenpartij bevat|tegenpartij|nom contrepartie|název protiúčtu|název protistrany|protistrana|názov protiúčtu|partner neve|partner elnevezése|ellenoldali név|kontrahent|dane kontrahenta|nadawca/odbiorca|saaja/maksaja|namn|navn|nombre|nome|merchant",
+            "counter party|partnername|naam van de tegenpartij|naam tegenpartij bevat|tegenpartij|nom contrepartie|název protiúčtu|název protistrany|protistrana|názov protiúčtu|partner neve|partner elnevezése|ellenoldali név|kontrahent|dane kontrahenta|nadawca/odbiorca|saaja/maksaja|namn|navn|nombre|nome|merchant|merchant name|handelaar",
         ),
         (
             Role::Iban,
@@ -246,15 +256,26 @@ pub(super) static MORE_ROLES: LazyLock<Vocabulary<Role>> = LazyLock::new(|| {
         ),
         (
             Role::Text,
-            "vrije mededeling|gestructureerde mededeling|communication libre|communication structurée|communications|notes and #tags|subject|item title|betreff|hinweis|buchungsinformation|umsatztext|zahlungsgrund|particulars|additional information|reference number|payment details|transaction|descrizione|causale|concepto|descripción|descrição|tytuł|tytułem|tytuł operacji|opis|opis operacji|opis transakcji|zpráva pro příjemce|zpráva|poznámka|popis|popis transakce|variabilní symbol|vs|közlemény|megjegyzés|meddelande|beskrivning|referens|tekst|beskrivelse|forklaring|melding|viesti|viite|viitenumero",
+            "vrije mededeling|gestructureerde mededeling|communication libre|communication structurée|communications|notes and #tags|subject|item title|betreff|hinweis|buchungsinformation|umsatztext|zahlungsgrund|particulars|additional information|reference number|payment details|transaction|descrizione|causale|concepto|descripción|descrição|tytuł|tytułem|tytuł operacji|opis|opis operacji|opis transakcji|zpráva pro příjemce|zpráva|poznámka|popis|popis transakce|variabilní symbol|vs|közlemény|megjegyzés|meddelande|beskrivning|referens|tekst|beskrivelse|forklaring|melding|viesti|viite|viitenumero|desc|histórico|transaktionsbeschreibung|toelichting",
         ),
     ])
 });
 
+/// Date columns that are used only if there is not even a value date. A file must keep the dates with which it was
+/// imported before these were known, or its lines would count as new.
+pub(super) static LAST_DATES: LazyLock<Vocabulary<Role>> = LazyLock::new(|| {
+    Vocabulary::new(&[(
+        Role::Date,
+        "date processed|processed date|processed on|processing date|process date|date booked|date cleared|cleared date|clearing date|settlement date|settled date|date settled|effective date|verwerkingsdatum|datum verrekening|date of transaction|datum verrichting",
+    )])
+});
+
 /// The fields that `columns` may map.
-pub(super) const FIELDS: [(&str, Role); 18] = [
+pub(super) const FIELDS: [(&str, Role); 21] = [
     ("date", Role::Date),
     ("amount", Role::Amount),
+    ("charge", Role::Amount),
+    ("fee", Role::Fee),
     ("credit", Role::Credit),
     ("debit", Role::Debit),
     ("direction", Role::Direction),
@@ -271,6 +292,7 @@ pub(super) const FIELDS: [(&str, Role); 18] = [
     ("status", Role::Status),
     ("text", Role::Text),
     ("reference", Role::Text),
+    ("ignore", Role::Ignored),
 ];
 
 /// Returns whether a header's key is one of the `|`-separated phrases.
@@ -283,6 +305,15 @@ pub(super) const VALUE_DATES: &str =
     "value date|valuta|valutadatum|wertstellung|wert|date de valeur|date valeur";
 /// Columns that hold the own account at some banks, and the counterparty's at others.
 pub(super) const ANY_ACCOUNT: &str = "iban|kontonummer|account number|account|konto|compte|numéro de compte|číslo účtu|számlaszám|numer rachunku";
+/// Name columns that hold the account's owner if another column is the counterparty's.
+pub(super) const ANY_NAME: &str = "name|naam|nom";
+pub(super) const COUNTERPARTY: &str = "counterparty name|naam tegenpartij|naam van de tegenpartij|nom de la contrepartie|nom contrepartie";
+/// Amount columns from which the fee is still to be deducted.
+pub(super) const GROSS: &str = "gross|brutto";
+/// Columns and titles that identify a card.
+pub(super) const CARDS: &str = "card|card no|card number|card member|cardholder|card holder|card used for transaction|credit card|credit card number|kreditkarte|kreditkartennummer|kartennummer|karteninhaber|kredietkaart|kaartnummer|numéro de carte";
+/// The texts with which card issuers confirm the payment of a bill.
+pub(super) const REPAYMENTS: &str = "payment received - thank you|payment - thank you|autopay payment - thank you|online payment - thank you|mobile payment - thank you|internet payment - thank you|zahlung erhalten. besten dank.";
 /// Parts of the headers of columns that describe an amount before its conversion.
 pub(super) const FOREIGN: [&str; 9] = [
     "origin",

@@ -205,3 +205,12 @@ fn only_statement_formats_are_sniffed() {
         assert!(!is_statement(text.as_bytes()), "{text}");
     }
 }
+
+#[test]
+fn bai2_is_recognised_with_any_form_of_its_creation_time() {
+    for time in ["14:59:35", "14:59", "145935", "759", ""] {
+        let mut fields = Vec::from_iter(BAI2.splitn(6, ','));
+        fields[4] = time;
+        assert_eq!(summary(&file(&fields.join(","))), summary(&file(BAI2)));
+    }
+}

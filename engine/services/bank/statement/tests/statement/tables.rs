@@ -103,9 +103,28 @@ fn balances_are_given_only_if_they_chain() {
             "Date,Amount,Balance\n2027-02-01,5,6\n2027-02-01,2,8",
             "? EUR 100..800: [500, 200]",
         ),
+        // The rows of a day are in another order than their balances.
         (
-            "Date,Amount,Balance\n2027-02-01,5,6\n2027-02-02,2,9",
-            "? EUR ..: [500, 200]",
+            "Date,Amount,Balance\n2027-02-01,5,6\n2027-02-02,3,11\n2027-02-02,2,8\n2027-02-02,1,12",
+            "? EUR 100..1200: [500, 300, 200, 100]",
+        ),
+        // Each day has only its closing balance, in one row or in all.
+        (
+            "Date,Amount,Balance\n2027-02-01,5,6\n2027-02-02,2,\n2027-02-02,3,11",
+            "? EUR 100..1100: [500, 200, 300]",
+        ),
+        (
+            "Date,Amount,Balance\n2027-02-02,2,11\n2027-02-02,3,11\n2027-02-01,5,6",
+            "? EUR 100..1100: [200, 300, 500]",
+        ),
+        // The balances follow another date.
+        (
+            "Date,Amount,Balance\n2027-02-02,5,6\n2027-02-01,2,8\n2027-02-03,1,9",
+            "? EUR ..: [500, 200, 100]",
+        ),
+        (
+            "Date,Text,Amount\n2027-02-01,Saldo Anterior,1\n2027-02-01,a,5\n2027-02-02,Saldo final,6",
+            "? EUR 100..600: [500]",
         ),
         (
             "Date,Amount,Balance\n2027-02-01,5,6\n2027-02-01,-5,1",
@@ -174,4 +193,121 @@ fn options_override_detection() {
         let error = with(b"Date,Amount\n2027-02-01,5", &[table]).expect_err(expected);
         assert!(error.contains(expected), "{error}");
     }
+}
+
+fn with_columns(text: &str, columns: &str) -> String {
+    let files = read(text.as_bytes(), &options(&[("columns", columns)]));
+    summary(&files.unwrap_or_else(|error| panic!("{text}: {error}"))[0])
+}
+
+#[test]
+fn a_balance_that_contradicts_the_rows_is_rejected_with_its_row() {
+    let missing_row = "2027-02-01,5,6\n2027-02-02,2,8\n2027-02-04,2,19";
+    for (rows, row, balance) in [
+        (missing_row, 4, "10.00"),
+        ("2027-02-01,100,100\n2027-02-02,5,95", 3, "105.00"),
+        (
+            "2027-02-03,2,19\n2027-02-02,2,8\n2027-02-01,5,6",
+            2,
+            "10.00",
+        ),
+        ("2027-02-01,5,6\n2027-02-02,2,8\n2027-02-02,2,8", 4, "10.00"),
+        ("2027-02-01,5,6\n2027-02-02,2,\n2027-02-03,2,11", 4, "10.00"),
+    ] {
+        let error = error(&format!("Date,Amount,Balance\n{rows}"));
+        assert!(
+            error.starts_with(&format!("row {row}, column C")),
+            "{error}"
+        );
+        assert!(
+            error.contains(&format!("a balance of {balance} EUR")),
+            "{error}"
+        );
+    }
+
+    let filtered = format!("Date,Amount,Balance\n{missing_row}");
+    assert_eq!(
+        with_columns(&filtered, "ignore=Balance"),
+        "? EUR ..: [500, 200, 200]"
+    );
+    let labelled = "Date,Text,Amount\n2027-02-01,Opening balance,1\n2027-02-01,a,5\n2027-02-02,Closing balance,7";
+    assert!(error(labelled).starts_with("row 4: the opening balance of 1.00 EUR"));
+}
+
+#[test]
+fn a_fee_is_a_line_unless_the_amount_includes_it() {
+    let table = |row| format!("Date,Amount,Fee,Balance\n2027-02-01,50,0,50\n2027-02-02,{row}");
+    check(&[
+        (&table("-20,1,29"), "? EUR 0..2900: [5000, -2000, -100]"),
+        (&table("-20,-1,29"), "? EUR 0..2900: [5000, -2000, -100]"),
+        (&table("-21,1,29"), "? EUR 0..2900: [5000, -2100]"),
+        (&table("0,1,49"), "? EUR 0..4900: [5000, -100]"),
+        (
+            "Date,Amount,Fee,Net\n2027-02-01,-20,-1,-19",
+            "? EUR ..: [-2000, 100]",
+        ),
+        ("Date,Gross,Fee\n2027-02-01,20,-1", "? EUR ..: [2000, -100]"),
+    ]);
+    assert!(file(&table("-20,1,29")).statements[0].lines[2].is_charge);
+    assert!(error(&table("-20,1,27")).starts_with("row 3, column D"));
+    assert!(error(&table("-20,$1,29")).contains("is not an amount in EUR"));
+
+    let unclear = "Date,Amount,Fee\n2027-02-01,20,1";
+    assert!(error(unclear).contains("`fee=Fee`"));
+    assert_eq!(with_columns(unclear, "fee=Fee"), "? EUR ..: [2000, -100]");
+    assert_eq!(with_columns(unclear, "ignore=Fee"), "? EUR ..: [2000]");
+}
+
+#[test]
+fn the_purchases_of_a_card_are_never_credits() {
+    for (text, expected) in [
+        (
+            "Date,Card Member,Amount\n2027-02-01,A,5\n2027-02-02,A,7\n2027-02-03,A,-2",
+            "? EUR ..: [-500, -700, 200]",
+        ),
+        (
+            "Card Number XXXX-1234\nDate Processed,Amount\n2027-02-01,5",
+            "? EUR ..: [-500]",
+        ),
+        (
+            "Date,Text,Amount\n2027-02-01,Shop,5\n2027-02-02,PAYMENT - THANK YOU,-9",
+            "? EUR ..: [-500, 900]",
+        ),
+        (
+            "Date,Text,Amount,\n2027-02-01,Shop,5,\n2027-02-01,Bar,1,\n2027-02-02,Payment received - thank you,9,CR",
+            "? EUR ..: [-500, -100, 900]",
+        ),
+        (
+            "Date,Card No.,Amount,Balance\n2027-02-01,1,5,15\n2027-02-02,1,7,22",
+            "? EUR -1000..-2200: [-500, -700]",
+        ),
+    ] {
+        assert!(error(text).contains("`charge=Amount`"), "{text}");
+        assert_eq!(with_columns(text, "charge=Amount"), expected);
+    }
+    check(&[
+        (
+            "Date,Card Number,Amount\n2027-02-01,,5\n2027-02-01,,6\n2027-02-02,1,-7",
+            "? EUR ..: [500, 600, -700]",
+        ),
+        (
+            "Date,Text,Amount\n2027-02-01,Shop,-5\n2027-02-02,Payment Thank You,9",
+            "? EUR ..: [-500, 900]",
+        ),
+        (
+            "Date,Debit,Credit,Balance\n2027-02-01,5,,15\n2027-02-02,,7,8",
+            "? EUR -1000..-800: [-500, 700]",
+        ),
+    ]);
+}
+
+#[test]
+fn the_owner_is_not_the_counterparty_and_a_known_date_stays_first() {
+    let text =
+        "Naam;Date Processed;Valuta;Bedrag;Naam tegenpartij\nOwner;2027-02-03;2027-02-01;-3,40;";
+    let line = file(text).statements.remove(0).lines.remove(0);
+    assert_eq!(
+        (line.name, line.date.to_string()),
+        (None, "2027-02-01".to_owned())
+    );
 }

@@ -3,11 +3,11 @@
 use super::{
     ApplyContext,
     evidence::{Decision, index_payer},
-    payments::unsettled,
+    payments::{only_standing, unsettled},
 };
 use crate::{
     Invoices,
-    command::{Applied, conflict},
+    command::{Applied, conflict, invalid},
     store::{self, Placed},
     types::{
         BankLine, Customer, LineState, Method, Payment, Record, SELLER, Seller, SellerOptions,
@@ -21,6 +21,7 @@ use holdfast_bank_state::{
 };
 use holdfast_invoice::Currency;
 use holdfast_tables::{Change, Reader, Service, SqlError, params};
+use std::collections::BTreeMap;
 
 /// The number of old records, or of old lines, that one command migrates.
 const MIGRATED: i64 = 1_000;
@@ -106,13 +107,24 @@ impl Participant for Invoices {
         lines: &[Offer<'_>],
     ) -> Result<Vec<Verdict>, SqlError> {
         let currency = context.account.currency;
+        let is_extended = context.is_extended;
         let mut context = ApplyContext::new(change, context.now, self.mutant)?;
         let verdict = |offer: &Offer<'_>| {
-            Ok(match context.decide(offer.line, currency)? {
+            // A fee may repeat the text of the payment that it was charged for.
+            if is_extended && offer.line.is_charge {
+                return Ok(Verdict::Unrelated);
+            }
+
+            let mut decision = context.decide(offer.line, currency)?;
+            if is_extended {
+                decision = context.check_unknown_number(offer.line, decision)?;
+            }
+            Ok(match decision {
                 Decision::Pay(invoices) => {
                     Verdict::Matched(to_match(context.share(offer, invoices)?, currency))
                 }
                 Decision::Review(review) => Verdict::Review(review),
+                Decision::Suggest(review) => Verdict::Suggestion(review),
                 Decision::Unrelated => Verdict::Unrelated,
             })
         };
@@ -130,6 +142,30 @@ impl Participant for Invoices {
         let mut context = ApplyContext::new(change, context.now, self.mutant)?;
         let invoices = context.assignable(items, currency.major(offer.line.amount), currency)?;
         Ok(to_match(context.share(offer, invoices)?, currency))
+    }
+
+    fn outstanding(
+        &self,
+        tables: Reader<'_>,
+        currency: Currency,
+        items: &[String],
+    ) -> Applied<i64> {
+        let mut amounts = BTreeMap::new();
+        for name in items {
+            let invoice = store::find(tables, name)?;
+            let summary = &invoice.summary;
+            only_standing(summary)?;
+            if summary.currency != currency {
+                return Err(invalid(format!(
+                    "{name} is not in {currency}: give the amounts of the ledger accounts in `split`"
+                )));
+            }
+            if unsettled(summary) == 0 {
+                return Err(conflict(format!("{name} has no outstanding amount")));
+            }
+            amounts.insert(invoice.place, unsettled(summary));
+        }
+        Ok(amounts.values().sum())
     }
 
     fn unmatch(

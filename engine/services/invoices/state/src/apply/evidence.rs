@@ -7,6 +7,7 @@ use super::{
     ApplyContext,
     payments::unsettled,
     references::{MAX_SUGGESTED, keys},
+    unknown_numbers::other_number,
 };
 use crate::{
     store::{self, Placed, word},
@@ -28,6 +29,8 @@ const MAX_COMPARED: usize = 50;
 pub(super) enum Decision {
     Pay(Vec<Placed>),
     Review(Review),
+    /// Neither the reference nor the payer points to an invoice.
+    Suggest(Review),
     Unrelated,
 }
 
@@ -85,7 +88,7 @@ pub(super) fn index_payer(
 }
 
 /// Returns whether a word is a date, in any order of its parts.
-fn is_date(word: &str) -> bool {
+pub(super) fn is_date(word: &str) -> bool {
     let word = word.trim_matches(|letter: char| !letter.is_alphanumeric());
     let parts = word.split(['-', '.', '/']);
     let parts = parts.map(|part| part.parse::<i16>().ok().filter(|_| part.len() != 3));
@@ -131,7 +134,12 @@ impl ApplyContext<'_, '_> {
         candidates.sort_by_key(|candidate| Reverse(candidate.score));
         let likely = candidates.iter().flat_map(|candidate| &candidate.invoices);
         let reason = match &candidates[..] {
-            [] => return self.suggest_by_amount(line, currency),
+            [] => {
+                return Ok(match self.suggest_by_amount(line, currency)? {
+                    Decision::Review(review) => Decision::Suggest(review),
+                    decision => decision,
+                });
+            }
             [best, ..]
                 if best
                     .invoices
@@ -161,6 +169,23 @@ impl ApplyContext<'_, '_> {
             },
         };
         Ok(review(reason, likely))
+    }
+
+    /// Holds back a payment that rests on the payer and the amount, if the line names an invoice that does not exist.
+    pub(super) fn check_unknown_number(
+        &self,
+        line: &Line,
+        decision: Decision,
+    ) -> Result<Decision, SqlError> {
+        if let Decision::Pay(invoices) = &decision
+            && let [invoice] = &invoices[..]
+            && let Some(number) = other_number(line, invoice.summary.name())
+            && self.referenced(line)?.is_empty()
+        {
+            let reason = format!("it names `{number:.60}`, which is not the number of an invoice");
+            return Ok(review(reason, invoices));
+        }
+        Ok(decision)
     }
 
     /// Returns the reason why invoices cannot take a payment, if there is one.

@@ -22,6 +22,7 @@ mod stripe;
 mod subscriptions;
 mod supplement;
 mod tasks;
+mod unknown_numbers;
 
 pub use conformity::{missing_field, tax_error};
 pub use customer_credit::is_credit_automatic;

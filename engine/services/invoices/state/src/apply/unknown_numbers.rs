@@ -1,0 +1,145 @@
+//! Recognises invoice numbers by their form, whether or not such an invoice exists.
+
+use super::evidence::is_date;
+use holdfast_bank_state::statement::Line;
+
+/// Words that introduce the number of an invoice. `RF` begins a creditor reference.
+const INVOICE: &str = "INVOICE INVOICES INVOICENO INV BILL RECHNUNG RECHNUNGEN RECHNUNGSNR RECHNUNGSNUMMER RECHN RECHNR RECH \
+    RE RENR RG RGNR RNR BELEG BELEGNR FACTURE FACT FACTUUR FACTUURNR FACTUURNUMMER FATTURA FATT FACTURA FAKTURA FV RF";
+/// Words that introduce another kind of number.
+const OTHER: &str = "ORDER PO CUSTOMER CONTRACT MEMBER KD KDNR KUNDE KUNDENNR KUNDENNUMMER BESTELLUNG AUFTRAG VERTRAG \
+    COMMANDE CLIENT EREF MREF KREF CRED";
+/// Words that may stand between those and the number.
+const FILLERS: &str = "NO NR N Nº NUM NUMBER NUMMER NUMERO";
+
+fn is_among(word: &str, list: &str) -> bool {
+    list.split_whitespace().any(|own| own == word)
+}
+
+fn digit_runs(text: &str) -> Vec<&str> {
+    let runs = text.split(|letter: char| !letter.is_ascii_digit());
+    runs.filter(|run| !run.is_empty()).collect()
+}
+
+/// Returns the last word before a text's first digit, in upper case and ignoring fillers.
+fn label(text: &str) -> Option<String> {
+    let head = text.split(|letter: char| letter.is_ascii_digit()).next()?;
+    let words = head.rsplit(|letter: char| !letter.is_alphabetic());
+    words
+        .map(str::to_uppercase)
+        .find(|word| !word.is_empty() && !is_among(word, FILLERS))
+}
+
+fn is_year(run: &str) -> bool {
+    run.len() == 4 && run.starts_with("20")
+}
+
+/// Returns whether a word is an amount such as `1.190,00`.
+fn is_amount(word: &str) -> bool {
+    let word = word.trim_matches(|letter: char| !letter.is_alphanumeric());
+    let is_numeric = (word.chars()).all(|letter| letter.is_ascii_digit() || ".,".contains(letter));
+    is_numeric && (word.rsplit_once(['.', ','])).is_some_and(|(_, cents)| cents.len() == 2)
+}
+
+/// Returns whether digits are those of a number, or its last ones: payers write `42` for `INV-2027-0042`.
+fn abbreviates(runs: &[&str], own: &[&str]) -> bool {
+    let is_same =
+        |(one, other): (&&str, &&str)| one.trim_start_matches('0') == other.trim_start_matches('0');
+    let is_suffix = runs.len() <= own.len() && runs.iter().rev().zip(own.iter().rev()).all(is_same);
+    is_suffix || runs.concat() == own.concat()
+}
+
+/// Returns the words of a text that look like invoice numbers, other than `own`, each with whether it is labelled as one.
+fn other_numbers(text: &str, own: &str) -> Vec<(String, bool)> {
+    let (own_label, own_runs) = (label(own), digit_runs(own));
+    let lengths = |runs: &[&str]| Vec::from_iter(runs.iter().map(|run| run.len()));
+
+    let mut found = Vec::new();
+    let mut previous = None;
+    let mut words = text.split_whitespace().peekable();
+    while let Some(word) = words.next() {
+        let label = label(word).or(previous.take());
+        let mut runs = digit_runs(word);
+        if runs.is_empty() {
+            previous = label;
+            continue;
+        }
+
+        let is_labelled =
+            (label.as_ref()).is_some_and(|word| is_among(word, INVOICE) || label == own_label);
+        let mut number = word.to_owned();
+        if matches!(runs[..], [only] if is_year(only)) {
+            // Banks and payers replace separators by spaces.
+            let is_counter =
+                |next: &&str| is_labelled && next.bytes().all(|byte| byte.is_ascii_digit());
+            let Some(counter) = words.next_if(is_counter) else {
+                continue;
+            };
+            runs.push(counter);
+            number = format!("{word} {counter}");
+        }
+        if is_date(word) || is_amount(word) || abbreviates(&runs, &own_runs) {
+            continue;
+        }
+
+        let has_year = matches!(runs[..], [one, other]
+            if is_year(one) != is_year(other) && one.len().min(other.len()) > 2);
+        let has_own_form =
+            own_label.is_none() && lengths(&runs) == lengths(&own_runs) && own.len() >= 4;
+        let is_other = label.is_some_and(|word| is_among(&word, OTHER));
+        if is_labelled || !is_other && (has_year || has_own_form) {
+            found.push((number, is_labelled));
+        }
+    }
+    found
+}
+
+/// Returns the first invoice number in a line that is not `own`.
+pub(super) fn other_number(line: &Line, own: &str) -> Option<String> {
+    // An end-to-end id is usually the payer's own number, which may have any form.
+    let ids = line.end_to_end.iter().flat_map(|id| other_numbers(id, own));
+    let ids = ids.filter(|(_, is_labelled)| *is_labelled);
+    let mut numbers = other_numbers(&line.text, own).into_iter().chain(ids);
+    numbers.next().map(|(number, _)| number)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::other_numbers;
+
+    #[test]
+    fn the_numbers_of_other_invoices_are_recognised() {
+        for (text, own, expected) in [
+            ("RE-2026-0877", "INV-2027-0042", "RE-2026-0877"),
+            ("re 2026 0877 danke", "INV-2027-0042", "2026 0877"),
+            ("Rechnung Nr. 4711 vom 3.1.", "INV-2027-0042", "4711"),
+            ("SVWZ+Rg.-Nr.877", "INV-2027-0042", "SVWZ+Rg.-Nr.877"),
+            ("Invoice # 877", "INV-2027-0042", "877"),
+            ("INV-2026-0042", "INV-2027-0042", "INV-2026-0042"),
+            ("Thanks A2026/877", "INV-2027-0042", "A2026/877"),
+            ("RF18539007547034", "INV-2027-0042", "RF18539007547034"),
+            ("MT-0099", "MT-0005", "MT-0099"),
+            ("Thanks 100877", "100042", "100877"),
+        ] {
+            let found = other_numbers(text, own).pop().map(|(number, _)| number);
+            assert_eq!(found.as_deref(), Some(expected), "{text}");
+        }
+    }
+
+    #[test]
+    fn other_digits_are_not_invoice_numbers() {
+        for text in [
+            "Invoice 42",
+            "Rechnung 2027/42",
+            "Invoice 2027-01-15",
+            "Rechnung vom 15.01.2027",
+            "Invoice January 2027",
+            "Invoice 1.190,00 EUR",
+            "Hosting 01/2027",
+            "Customer 10023, order 2026-0877",
+            "DE02120300000000202051",
+        ] {
+            assert_eq!(other_numbers(text, "INV-2027-0042"), [], "{text}");
+        }
+    }
+}
