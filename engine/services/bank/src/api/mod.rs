@@ -48,8 +48,7 @@ const TYPED: &[Path] = typed_paths!("bank":
     Rematch;
     Discard;
     ListRules;
-    SetRule;
-    DeleteRule;
+    SetRule, DeleteRule;
     Reconcile;
 );
 
