@@ -58,14 +58,25 @@ fn possible_openings(steps: &[Step]) -> BTreeSet<i128> {
         openings.extend(stated.first().map(|closing| closing - sum));
     }
 
-    // In any order, each balance but the last is the one before another row.
+    // In any order, each balance but the last is the one before another row, and all rows are connected.
+    let mut neighbours = BTreeMap::<i128, Vec<i128>>::new();
     let mut counts = BTreeMap::<i128, i64>::new();
     for step in steps {
         let Some(balance) = step.balance else {
             return openings;
         };
-        *counts.entry(balance - step.change).or_default() += 1;
+        let before = balance - step.change;
+        *counts.entry(before).or_default() += 1;
         *counts.entry(balance).or_default() -= 1;
+        neighbours.entry(before).or_default().push(balance);
+        neighbours.entry(balance).or_default().push(before);
+    }
+    let mut reached = Vec::from_iter(stated.first().copied());
+    while let Some(balance) = reached.pop() {
+        reached.extend(neighbours.remove(&balance).unwrap_or_default());
+    }
+    if !neighbours.is_empty() {
+        return openings;
     }
     match counts.values().map(|count| count.abs()).sum() {
         0 => openings.extend(counts.keys()),
