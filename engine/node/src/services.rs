@@ -82,6 +82,7 @@ fn in_tables(planted: &Planted) -> Services {
             "bank",
             "bank-rules",
             "payouts",
+            "payouts-upgrade",
         ])
 }
 

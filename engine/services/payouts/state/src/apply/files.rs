@@ -10,6 +10,7 @@ use crate::{
     store::{self, Attempt, FileRow, Mark, Step, Waiting, kind, select_attempts},
     types::{FileState, FileVerdict, Format, Reason, RecallState, Scheme, Status, time},
 };
+use holdfast_banking::TimeOfDay;
 use holdfast_money::Date;
 use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
@@ -21,10 +22,19 @@ const FILES_AT_ONCE: usize = 100;
 /// removal from outboxes.
 const STALE_DAYS: i64 = 1;
 const MAX_WITHDRAWN: usize = 100;
+/// The age in seconds below which a file is never late. Instant payouts are also sent just before midnight.
+const MIN_LATE_AGE: i64 = 15 * 60;
 /// ACH limits: the total of one file, the highest trace number, and files per account per day.
 const MAX_ACH_TOTAL: i64 = 999_999_999_999;
 const MAX_TRACE: i64 = 9_999_999;
 const ACH_FILES_A_DAY: i64 = 36;
+
+/// Returns true if a file's date has passed at the bank. `apply` knows no time zones, so this adds the file's age in
+/// seconds to the bank's local time of its creation.
+fn is_late((day, created): (Date, TimeOfDay), age: i64, date: Date) -> bool {
+    let seconds = i64::from(created.hour) * 3_600 + i64::from(created.minute) * 60 + age;
+    age >= MIN_LATE_AGE && day.number() + seconds / DAY > date.number()
+}
 
 impl ApplyContext<'_, '_> {
     /// Reads a counter that resets to 0 each day.
@@ -266,7 +276,9 @@ impl ApplyContext<'_, '_> {
             return Ok(Done::default());
         }
         file.token = Some(token);
-        if file.recalls.is_none() && self.now / DAY > file.date().number() + STALE_DAYS {
+        if self.course.is_upgraded {
+            self.warn_if_late(&file)?;
+        } else if file.recalls.is_none() && self.now / DAY > file.date().number() + STALE_DAYS {
             self.find(format!(
                 "the file {} leaves late: it asks for {}. Make sure that the bank takes it",
                 file.id,
@@ -274,6 +286,22 @@ impl ApplyContext<'_, '_> {
             ))?;
         }
         Ok(self.set_state(&mut file, FileState::Staged)?)
+    }
+
+    /// Records a finding if a file is handed over after its date, which banks may reject.
+    fn warn_if_late(&mut self, file: &FileRow) -> Result<(), SqlError> {
+        let age = self.now - file.created;
+        if file.recalls.is_some() || !is_late(file.leaving.local, age, file.date()) {
+            return Ok(());
+        }
+
+        self.find(format!(
+            "the file {id} leaves late, at {}: it asks for {}. Make sure that the bank takes it. Otherwise, run `engine \
+             payouts resolve-file {id} withdrawn` and `retry` its payouts",
+            time(self.now),
+            file.date(),
+            id = file.id
+        ))
     }
 
     pub(super) fn handed_over(&mut self, place: i64, token: &str) -> Applied<Done> {
@@ -309,7 +337,12 @@ impl ApplyContext<'_, '_> {
                 place: file.place,
                 ..Done::default()
             }),
-            FileState::Written => Ok(self.hand_over(&mut file)?),
+            FileState::Written => {
+                if self.course.is_upgraded {
+                    self.warn_if_late(&file)?;
+                }
+                Ok(self.hand_over(&mut file)?)
+            }
             FileState::Cut => Err(conflict("the file has not been written yet: try again")),
             FileState::Withdrawn => Err(conflict("the file was withdrawn")),
             _ => Err(conflict(format!(
@@ -406,8 +439,12 @@ impl ApplyContext<'_, '_> {
         let reason = Reason::words(format!("its file was withdrawn by {}", self.actor));
         for mut it in attempts.into_iter().filter(|it| !it.status.is_unpaid()) {
             if it.status == Status::Settled {
-                self.book(&it, Step::Withdrawal)?;
-                self.book(&it, Step::FeeBack)?;
+                self.dated(self.cancellation_day(&it)?, |context| {
+                    context.book(&it, Step::Withdrawal)?;
+                    context.book(&it, Step::FeeBack)
+                })?;
+                // If the bank pays after all, the statement dates only that payment.
+                self.freeze_dates(&it)?;
                 it.unmark(Mark::Posted);
                 self.give_up(&mut it, Status::Failed, Some(reason.clone()))?;
             } else {
@@ -482,5 +519,23 @@ impl ApplyContext<'_, '_> {
         attempt.more.recall = Some(RecallState::Requested);
         attempt.update(self.change)?;
         Ok(true)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_is_late_after_the_local_end_of_its_date() {
+        let monday = Date::new(2027, 1, 4).unwrap();
+        let at = |hour, minute| (monday, TimeOfDay { hour, minute });
+        let hours = |count: i64| count * 3_600;
+
+        assert!(!is_late(at(10, 0), hours(38) - 1, monday.plus(1)));
+        assert!(is_late(at(10, 0), hours(38), monday.plus(1)));
+        assert!(is_late(at(10, 0), hours(14), monday));
+        assert!(!is_late(at(23, 59), 120, monday));
+        assert!(is_late(at(23, 59), hours(1), monday));
     }
 }
