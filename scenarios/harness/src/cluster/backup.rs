@@ -32,10 +32,15 @@ pub(super) async fn verify(operator: &Operator, node: u32) -> Result<FaultEffect
     Ok(FaultEffect::Full)
 }
 
-/// Replaces the cluster with one that is restored from a new backup. The scenario's final checks then run on that.
+/// Replaces the cluster with one that is restored from the workload's backup, or else from a new one. The scenario's
+/// final checks then run on that.
 pub(super) async fn restore_cluster(operator: &Operator, node: u32) -> Result<(), Violation> {
     let goal = format!("take a backup from {}", name(node));
-    let (_, bytes) = operator.retry(&goal, || take(operator, node)).await?;
+    let older = operator.cluster.state().backup.take();
+    let bytes = match older {
+        Some(bytes) => bytes,
+        None => operator.retry(&goal, || take(operator, node)).await?.1,
+    };
     replace_cluster(operator, node, &bytes, operator.world.plan().seed | 1).await
 }
 

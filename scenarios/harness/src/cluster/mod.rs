@@ -233,6 +233,8 @@ struct State {
     /// Each node's latest process.
     processes: BTreeMap<u32, Running>,
     healed_at: Duration,
+    /// The backup that the plan's restore uses, if the workload has taken one.
+    backup: Option<Vec<u8>>,
 }
 
 struct Running {

@@ -45,6 +45,13 @@ impl Procedures {
         Ok(bytes)
     }
 
+    /// Takes the backup that [`settle`](super::settle) restores, so that the cluster loses all later work.
+    pub async fn set_restore_point(&self, node: u32) -> Checked {
+        let backup = self.back_up(node).await?;
+        self.0.cluster.state().backup = Some(backup);
+        Ok(())
+    }
+
     /// Replaces the cluster with one that is restored on `node`. `data_id` must differ between restores.
     pub async fn restore(&self, node: u32, backup: &[u8], data_id: u64) -> Checked {
         backup::replace_cluster(&self.0, node, backup, data_id).await
