@@ -8,13 +8,30 @@ use serde_json::json;
 use std::ops::RangeInclusive;
 
 pub const IBAN: &str = "DE89370400440532013000";
-const OPENING_BALANCE: i64 = 500_000;
+pub const OPENING_BALANCE: i64 = 500_000;
+
+/// The reason for a transfer, which its text may not reveal.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub enum Purpose {
+    /// Taxes other than VAT, or their refund.
+    #[default]
+    Taxes,
+    /// A customer pays an invoice in euros, and this much more than its total.
+    Invoice { excess: i64 },
+    /// The company pays a supplier.
+    Payout,
+    /// A customer pays euros for an invoice in dollars, with this issue date and total.
+    Export { billed_on: Day, dollars: i64 },
+    /// Stripe pays out a part of its balance.
+    StripePayout,
+}
 
 /// A booking on the account. Amounts are in cents.
 #[derive(Clone, Default)]
 pub struct Transfer {
     pub day: Day,
     pub amount: i64,
+    pub purpose: Purpose,
     pub name: &'static str,
     pub text: String,
     pub end_to_end: Option<String>,
@@ -89,8 +106,8 @@ pub fn camt_file(header: &str, rows: &[&str]) -> String {
             name: "Dorn Logistik",
             text: cells[2].to_owned(),
             end_to_end: end_to_end.map(|id| (*id).to_owned()),
-            is_reversal: false,
             is_charge: cells.len() > 4,
+            ..Transfer::default()
         };
         sum += transfer.amount;
         entries += &camt_entry(cells[0].parse().expect("a number"), &transfer);

@@ -1,14 +1,15 @@
-//! Card payments at Stripe, whose events arrive late, repeatedly and in any order.
+//! Card payments at Stripe, whose events arrive days late or never, repeatedly and in any order.
 
+use super::DAY;
 use crate::{
-    model::text,
-    outside::{lists::Lists, provider::Objects},
+    model::{calendar::Day, text},
+    outside::provider::{self, Objects},
 };
 use holdfast_sim::draw::Draws;
 use serde_json::{Value, json};
 
 pub const CUSTOMER: &str = "card";
-pub const SECRET: &str = "whsec_business";
+pub const SECRET: &str = provider::EVENT_SECRET;
 /// The amount of every payment, in cents.
 pub const TOTAL: i64 = 4_000;
 /// The amount of every refund and dispute.
@@ -16,7 +17,10 @@ pub const PART: i64 = TOTAL / 4;
 const FEE: i64 = 204;
 const DISPUTE_FEE: i64 = 1_500;
 /// The US cents that Stripe pays out for a euro cent.
-const EXCHANGE_RATE: i64 = 2;
+pub const EXCHANGE_RATE: i64 = 2;
+
+/// The days after which an event arrives, if ever.
+const DELAYS: [Option<i64>; 6] = [Some(0), Some(0), Some(1), Some(2), Some(4), None];
 
 /// How a payment is linked to its invoice.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -25,6 +29,7 @@ pub enum Link {
     Linked,
     /// Its events name no invoice, and the bookkeeper has not resolved it yet.
     Missing,
+    Assigned,
     Dismissed,
 }
 
@@ -44,6 +49,8 @@ enum Source {
 pub struct Payment {
     pub invoice: String,
     pub link: Link,
+    /// The day of its charge.
+    pub day: Day,
     /// Whether Stripe settles it in US dollars.
     pub is_converted: bool,
     /// The refunds that have not failed.
@@ -57,15 +64,26 @@ pub struct Payment {
     events: Vec<Value>,
     objects: Objects,
     /// Its balance transactions, as Stripe lists them.
-    transactions: Vec<Value>,
+    pub transactions: Vec<Value>,
     /// The time from which its events follow each other by a second.
     time: u64,
-    is_listed: bool,
+    /// The numbers of its events and balance transactions that are in Stripe's lists.
+    listed: (usize, usize),
+    charge: Value,
+    /// The days on which it is still to be refunded and disputed.
+    refund_day: Option<Day>,
+    dispute_day: Option<Day>,
+    /// Whether the bookkeeper records its first refund too.
+    is_refund_recorded: bool,
 }
 
 impl Payment {
     pub fn id(&self) -> String {
         format!("pi_{}", self.invoice)
+    }
+
+    pub fn has_invoice(&self) -> bool {
+        matches!(self.link, Link::Linked | Link::Assigned)
     }
 
     pub fn net(&self) -> i64 {
@@ -76,7 +94,7 @@ impl Payment {
     pub fn has_all_fees(&self) -> bool {
         match self.source {
             Source::Events => true,
-            Source::Api => self.link == Link::Linked,
+            Source::Api => self.has_invoice(),
             Source::Nowhere => false,
         }
     }
@@ -87,14 +105,9 @@ impl Payment {
         charge.into_iter().chain(self.dispute_fee)
     }
 
-    /// Returns the settlement currency, and the amount that the books must show for the payment in it.
-    pub fn balance(&self) -> (&'static str, i64) {
-        let fees: i64 = self.fees().sum();
-        if self.is_converted {
-            ("USD", EXCHANGE_RATE * self.net() - fees)
-        } else {
-            ("EUR", self.net() - fees)
-        }
+    /// Returns the code of the settlement currency.
+    pub fn currency(&self) -> &'static str {
+        if self.is_converted { "USD" } else { "EUR" }
     }
 
     fn emit(&mut self, kind: &str, mut object: Value) {
@@ -223,6 +236,19 @@ impl Payment {
         }
     }
 
+    /// Makes the refunds and the dispute of a day.
+    fn advance(&mut self, day: Day, draws: &mut Draws) {
+        if self.refund_day.take_if(|due| *due <= day).is_some() {
+            let style = draws.range(0, 4);
+            for _ in 0..draws.range(1, 3) {
+                self.refund(self.charge.clone(), style, !self.is_refund_recorded, draws);
+            }
+        }
+        if self.dispute_day.take_if(|due| *due <= day).is_some() {
+            self.dispute(draws);
+        }
+    }
+
     /// Opens a dispute, which may stay open, be won or be lost.
     fn dispute(&mut self, draws: &mut Draws) {
         let mut dispute = json!({"id": format!("dp_{}", self.invoice), "amount": PART});
@@ -289,74 +315,85 @@ impl Payment {
 #[derive(Default)]
 pub struct Stripe {
     pub payments: Vec<Payment>,
-    /// The Unix time of the next payment. Its refunds and disputes follow within a minute.
-    pub now: u64,
-    /// The events that have not been acknowledged for the last time.
-    undelivered: Vec<Value>,
+    /// The events that have not been acknowledged for the last time, each with the day on which it arrives.
+    undelivered: Vec<(Day, Value)>,
 }
 
 impl Stripe {
-    /// Charges an invoice, and adds the resulting objects to `api`. The charge may be refunded in part, or disputed.
+    /// Charges an invoice at a Unix time. The charge may be refunded in part, or disputed, within days.
     ///
     /// Returns the event of the payment if the bookkeeper must also record a refund that Stripe will report.
-    pub fn charge(&mut self, invoice: &str, api: &mut Objects, draws: &mut Draws) -> Option<Value> {
+    pub fn charge(&mut self, invoice: &str, time: u64, draws: &mut Draws) -> Option<Value> {
         let source = *draws.pick(&[Source::Events, Source::Api, Source::Api, Source::Nowhere]);
         let mut payment = Payment {
             invoice: invoice.to_owned(),
             link: *draws.pick(&[Link::Linked, Link::Linked, Link::Missing]),
+            day: time as i64 / DAY,
             is_converted: source != Source::Nowhere && draws.chance(0.3),
             source,
-            time: self.now,
+            time,
             ..Payment::default()
         };
-        let charge = payment.collect(draws);
-        let refunds = draws.range(0, 3);
-        let is_recorded = refunds > 0 && payment.link == Link::Linked && draws.chance(0.3);
-        let style = draws.range(0, 4);
-        for _ in 0..refunds {
-            payment.refund(charge.clone(), style, !is_recorded, draws);
-        }
-        if draws.chance(0.6) {
-            payment.dispute(draws);
-        }
+        payment.charge = payment.collect(draws);
 
-        let paid = is_recorded.then(|| payment.events[0].clone());
-        self.undelivered.extend(payment.events.iter().cloned());
-        api.append(&mut payment.objects);
+        // A payment that the bookkeeper may book by hand does not change afterwards.
+        let is_linked = payment.link == Link::Linked;
+        let days = payment.day..payment.day + if is_linked { 4 } else { 1 };
+        let mut plan = |chance| {
+            let day = draws.range(days.start as u64, days.end as u64) as Day;
+            draws.chance(chance).then_some(day)
+        };
+        payment.refund_day = plan(0.65);
+        payment.dispute_day = plan(0.6);
+        payment.is_refund_recorded =
+            is_linked && payment.refund_day == Some(payment.day) && draws.chance(0.7);
+
+        let paid = payment
+            .is_refund_recorded
+            .then(|| payment.events[0].clone());
         self.payments.push(payment);
         paid
     }
 
-    /// Adds the events and balance transactions of the linked payments to Stripe's lists, unless they are there. The
-    /// other payments are those of another account, which shares the webhook endpoint.
-    pub fn list_payments(&mut self, lists: &mut Lists) {
+    /// Makes the refunds and disputes that are due at a Unix time, and publishes all that is new.
+    pub fn advance(&mut self, time: u64, api: &mut provider::State, draws: &mut Draws) {
+        let today = time as i64 / DAY;
         for payment in &mut self.payments {
-            if payment.link == Link::Linked && !payment.is_listed {
-                payment.is_listed = true;
-                lists.events.extend(payment.events.iter().cloned());
-                lists
-                    .transactions
-                    .extend(payment.transactions.iter().cloned());
+            payment.time = time;
+            payment.advance(today, draws);
+
+            let (events, transactions) = payment.listed;
+            payment.listed = (payment.events.len(), payment.transactions.len());
+            for event in &payment.events[events..] {
+                api.lists.add_event(event.clone());
+                if let Some(delay) = draws.pick(&DELAYS) {
+                    self.undelivered.push((today + delay, event.clone()));
+                }
             }
+            let transactions = &payment.transactions[transactions..];
+            api.lists.transactions.extend_from_slice(transactions);
+            api.objects.append(&mut payment.objects);
         }
     }
 
     /// Returns the payments that the books must show.
     pub fn linked(&self) -> impl Iterator<Item = &Payment> {
         let payments = self.payments.iter();
-        payments.filter(|payment| payment.link == Link::Linked)
+        payments.filter(|payment| payment.has_invoice())
     }
 
-    /// Returns any undelivered event. It may be returned again later.
-    pub fn next_event(&mut self, draws: &mut Draws) -> Option<Value> {
-        if self.undelivered.is_empty() {
+    /// Returns any event that arrives today. It may be returned again later.
+    pub fn next_event(&mut self, today: Day, draws: &mut Draws) -> Option<Value> {
+        let indexes = 0..self.undelivered.len();
+        let due = Vec::from_iter(indexes.filter(|index| self.undelivered[*index].0 <= today));
+        if due.is_empty() {
             return None;
         }
-        let index = draws.range(0, self.undelivered.len() as u64) as usize;
+        let index = *draws.pick(&due);
         Some(if draws.chance(0.2) {
-            self.undelivered[index].clone()
+            self.undelivered[index].1.clone()
         } else {
-            self.undelivered.swap_remove(index)
+            self.undelivered.swap_remove(index).1
         })
     }
 }

@@ -5,6 +5,7 @@
 //!
 //! Some seeds run the scripts of a [`migration`] instead.
 
+mod accounting;
 mod bank;
 mod bookkeeper;
 mod cards;
@@ -13,7 +14,7 @@ mod migration;
 pub use bank::camt_file;
 
 use super::{
-    SECOND,
+    MAX_CLOCK_ERROR, SECOND,
     check::Violation,
     outside::{self, Outside, provider},
 };
@@ -30,6 +31,8 @@ use holdfast_sim::{full::World, plan::FaultPlan};
 pub struct Business;
 
 const NAME: &str = "business";
+/// The seconds of a day.
+const DAY: i64 = 86_400;
 /// The data version of the last release.
 const RELEASED: u32 = 16;
 
@@ -45,9 +48,20 @@ static FULL: FullLane = FullLane {
     name: NAME,
     default_seeds: 8,
     marks: &[
+        "charge-answer-lost",
+        "charge-cancelled",
+        "charge-declined",
+        "charge-lost-in-restore",
+        "close-rejected",
+        "exchange-difference",
         "invoice-paid",
+        "month-closed-during-faults",
         "payment-reversed",
         "payout-debited",
+        "provider-error-stored",
+        "provider-event-repeated",
+        "statement-after-close",
+        "stripe-payout-in-transit",
         "truncated-file-rejected",
     ],
     // Stripe's API, and the bookkeeper before and after the faults.
@@ -56,7 +70,7 @@ static FULL: FullLane = FullLane {
     events: EventMenu::cluster(&["bank", "invoices", "payouts"])
         .with_frequent_upgrades()
         .without_wrong_clock(),
-    max_clock_error_ns: None,
+    max_clock_error_ns: Some(MAX_CLOCK_ERROR),
     simulate: |world, run| Box::pin(simulate(world, run)),
 };
 
@@ -116,7 +130,7 @@ async fn work(world: &World) -> Result<u64, Violation> {
     let (own, outside) = (world.clone(), Outside::serve(world));
     let first_half = world.client("bookkeeper", move |host| async move {
         let mut bookkeeper = Bookkeeper::new(&own, &host, outside);
-        Box::pin(bookkeeper.start()).await.map(|()| bookkeeper)
+        Box::pin(bookkeeper.start(&host)).await.map(|()| bookkeeper)
     });
     let Some(mut bookkeeper) = first_half.await.transpose()? else {
         return Ok(0);

@@ -14,6 +14,8 @@ pub struct Lists {
     pub events: Vec<Value>,
     pub transactions: Vec<Value>,
     pub payouts: Vec<Value>,
+    /// The seconds by which a workload has moved Stripe's clock ahead.
+    pub clock_offset: u64,
 }
 
 impl Lists {

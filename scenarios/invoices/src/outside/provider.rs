@@ -250,11 +250,11 @@ impl Outside {
         if amount <= 0 {
             return error(StatusCode::BAD_REQUEST, "the amount must be positive");
         }
-        let intents = &mut self.state().provider.intents;
+        let State { intents, lists, .. } = &mut self.state().provider;
         let intent = json!({
             "id": format!("pi_{}", intents.len()),
             "status": "requires_confirmation",
-            "created": seconds(host),
+            "created": seconds(host, lists),
             "amount": amount,
             "amount_received": 0,
             "currency": form["currency"],
@@ -331,7 +331,7 @@ impl Outside {
                 intent["amount_received"] = intent["amount"].clone();
                 let amount = intent["amount"].as_i64().unwrap_or_default();
                 let money = (amount, text(&intent["currency"]));
-                lists.add_transaction("charge", None, money, seconds(host));
+                lists.add_transaction("charge", None, money, seconds(host, lists));
                 "payment_intent.succeeded"
             }
             "processing" => "payment_intent.processing",
@@ -341,7 +341,7 @@ impl Outside {
             }
         };
         let mut event = event(kind, intent);
-        event["created"] = json!(seconds(host));
+        event["created"] = json!(seconds(host, lists));
         if !lists.events.iter().any(|known| known["id"] == event["id"]) {
             lists.add_event(event.clone());
         }
@@ -377,8 +377,8 @@ impl Outside {
     }
 }
 
-fn seconds(host: &Host) -> u64 {
-    host.unix_time().as_nanos() / crate::SECOND
+fn seconds(host: &Host, lists: &Lists) -> u64 {
+    host.unix_time().as_nanos() / crate::SECOND + lists.clock_offset
 }
 
 fn customer(id: &str) -> Value {

@@ -1,14 +1,19 @@
 //! The company's bookkeeper, who bills, pays, imports statements and audits the books.
 
+mod closing;
+mod exports;
+mod restore;
 mod stripe;
 mod upgrade;
 
 use super::{
-    bank::{Account, Format, IBAN, Transfer},
+    DAY,
+    accounting::{EUR, Sale, TAXES},
+    bank::{Account, Format, IBAN, Purpose, Transfer},
     cards::{self, Stripe},
 };
 use crate::{
-    SWARM,
+    SECOND, SWARM,
     api::{Api, Backoff},
     check::{Check, Violation, ensure},
     model::{
@@ -19,6 +24,7 @@ use crate::{
     outside::Outside,
 };
 use bytes::Bytes;
+use closing::Month;
 use holdfast_harness::cluster;
 use holdfast_host::Host;
 use holdfast_node::client::{Call, Effect};
@@ -42,9 +48,9 @@ const FORMATS: [Format; 4] = [
     Format::Mt940,
     Format::Csv,
 ];
-/// The maximum number of days before the faults end, and the number after them.
+/// The maximum number of days before the faults end, and the minimum number after them.
 const DAYS_BEFORE: i64 = 10;
-const DAYS_AFTER: i64 = 3;
+const DAYS_AFTER: i64 = 2;
 
 #[derive(Clone)]
 struct Invoice {
@@ -64,11 +70,20 @@ pub struct Bookkeeper {
     /// Serves the objects of `stripe`.
     outside: Arc<Outside>,
     invoices: Vec<Invoice>,
-    /// The days so far. They are in the past, so that the clocks need not move.
+    /// The invoices in dollars that nobody has paid or credited, with their numbers.
+    exports: Vec<(String, Sale)>,
+    /// The invoices for which the saved card may still be charged.
+    charging: Vec<String>,
+    /// The transfers that will reach the bank.
+    incoming: Vec<Transfer>,
+    /// The invoices of all customers, and the credit notes.
+    sales: Vec<Sale>,
+    /// The days so far. The nodes' clocks read about noon of the last.
     days: RangeInclusive<Day>,
+    month: Month,
     /// The days that no statement with balances has covered.
     missing: BTreeSet<Day>,
-    /// Whether payouts may have booked the first day by themselves, on the day of the import.
+    /// Whether payouts may have booked the first day by themselves.
     has_old_entries: bool,
     /// The credits that the bank may still reverse.
     reversible: Vec<Transfer>,
@@ -86,18 +101,36 @@ fn balance(report: &Value, name: &str) -> Option<i64> {
     Some(side("debit") - side("credit"))
 }
 
+/// Moves the clocks of the nodes and of Stripe ahead.
+fn step_clocks(world: &World, outside: &Outside, seconds: i64) {
+    outside.state().provider.lists.clock_offset += seconds as u64;
+    for node in 0..world.plan().nodes {
+        world.clock(node, |clock, _| clock.step(seconds * SECOND as i64));
+    }
+}
+
 impl Bookkeeper {
     pub fn new(world: &World, host: &Host, outside: Arc<Outside>) -> Bookkeeper {
-        let first = (WORLD_BEGINS.as_nanos() / super::SECOND / 86_400) as i64 - 20;
+        let mut draws = Draws::new(world.plan().seed, Domain::Workload, SWARM);
+        let start = (WORLD_BEGINS.as_nanos() / SECOND) as i64 / DAY;
+        let month = Month::new(start, &mut draws);
+        let first = month.last_day - draws.range(2, 5) as i64;
+        // At noon, no error of a clock changes its date.
+        step_clocks(world, &outside, (first - 1 - start) * DAY + DAY / 2);
         Bookkeeper {
             world: world.clone(),
             api: Api::new(world, host),
-            draws: Draws::new(world.plan().seed, Domain::Workload, SWARM),
+            draws,
             account: Account::default(),
             stripe: Stripe::default(),
             outside,
             invoices: Vec::new(),
+            exports: Vec::new(),
+            charging: Vec::new(),
+            incoming: Vec::new(),
+            sales: Vec::new(),
             days: first..=first - 1,
+            month,
             missing: BTreeSet::new(),
             has_old_entries: false,
             reversible: Vec::new(),
@@ -105,7 +138,7 @@ impl Bookkeeper {
     }
 
     /// Sets the company up, and works while the faults last.
-    pub async fn start(&mut self) -> Check {
+    pub async fn start(&mut self, host: &Host) -> Check {
         let seller = json!({"name": "Seller", "country": "DE", "vat_id": "DE123456789", "iban": IBAN, "tax": 19});
         self.write(Method::PATCH, "/invoices/seller", seller)
             .await?;
@@ -125,6 +158,7 @@ impl Bookkeeper {
             json!({"name": "Card Holder", "country": "DE"}),
         )
         .await?;
+        self.add_subscriber().await?;
         let account = json!({"name": "Seller", "iban": IBAN});
         self.write(Method::PATCH, "/payouts/accounts/main", account)
             .await?;
@@ -134,6 +168,8 @@ impl Bookkeeper {
         // This waits for the end of a rolling upgrade, after which the bank book exists.
         self.write(Method::PATCH, "/bank/accounts/main", json!({}))
             .await?;
+        self.set_up_exports().await?;
+        self.add_payout_rule().await?;
 
         for _ in 0..DAYS_BEFORE {
             self.next_day().await?;
@@ -144,6 +180,9 @@ impl Bookkeeper {
                 .sleep(Duration::from_millis(self.draws.range(0, 2_000)))
                 .await;
         }
+        if cluster::is_restored(&self.world) {
+            self.work_after_backup(host).await?;
+        }
         self.api.drain().await
     }
 
@@ -153,13 +192,15 @@ impl Bookkeeper {
         self.api = Api::new(&self.world, host);
         self.api.requests = requests;
         if cluster::is_restored(&self.world) {
-            self.api.post("/billing/resume").await?;
+            self.recover().await?;
         }
 
-        for _ in 0..DAYS_AFTER {
+        let last = (self.days.end() + DAYS_AFTER).max(self.month.closed_on + 1);
+        while *self.days.end() < last {
             self.next_day().await?;
         }
         self.audit().await?;
+        self.check_tax_returns().await?;
         Ok(self.api.requests)
     }
 
@@ -186,16 +227,27 @@ impl Bookkeeper {
             .await
     }
 
-    fn begin_day(&mut self) -> Day {
+    async fn begin_day(&mut self) -> Check<Day> {
+        // A charge is dated when its response arrives, which in the real world cannot take a day.
+        if *self.days.end() == self.month.last_day {
+            self.await_charges().await?;
+        }
+        // Idempotency keys expire after a day, so a late duplicate would be applied again.
+        self.api.drain().await?;
+        step_clocks(&self.world, &self.outside, DAY);
         let day = self.days.end() + 1;
+        self.world
+            .log_call(self.world.now(), || format!("begins {}", date(day)));
         self.days = *self.days.start()..=day;
         self.missing.insert(day);
-        day
+        let arrived = self.incoming.extract_if(.., |transfer| transfer.day == day);
+        self.account.0.extend(arrived);
+        Ok(day)
     }
 
     async fn next_day(&mut self) -> Check {
-        let day = self.begin_day();
-        for _ in 0..self.draws.range(1, 4) {
+        let day = self.begin_day().await?;
+        for _ in 0..self.draws.range(1, 3) {
             let total = *self.draws.pick(&PRICES);
             self.issue(day, total).await?;
         }
@@ -205,21 +257,40 @@ impl Bookkeeper {
         for _ in 0..self.draws.range(0, 5) {
             self.receive(day);
         }
+        self.export(day).await?;
         if self.draws.chance(0.6) {
             self.sell_by_card(day).await?;
         }
+        if self.draws.chance(0.15) {
+            let invoice = format!("plan-{day}");
+            self.bill_subscriber(&invoice).await?;
+            self.collect(&invoice).await?;
+        }
+        self.advance_stripe();
+        self.read_mail().await?;
+
+        if !self.month.is_closed() && day >= self.month.closed_on {
+            self.close_month().await?;
+        } else if self.draws.chance(0.1) {
+            self.audit().await?;
+        }
+        Ok(())
+    }
+
+    /// Takes some of Stripe's events and of the bank's files.
+    async fn read_mail(&mut self) -> Check {
         let events = self.draws.range(0, 8);
         self.deliver_events(events).await?;
 
+        let day = *self.days.end();
         for _ in 0..self.draws.range(0, 4) {
             let age = self.draws.magnitude(1, 5) as i64 - 1;
             let last = (day - age).max(*self.days.start());
             let first = (last - self.draws.range(0, 3) as i64).max(*self.days.start());
             let format = *self.draws.pick(&FORMATS);
-            self.import(format, first..=last).await?;
-        }
-        if self.draws.chance(0.15) {
-            self.audit().await?;
+            if !(first..=last).any(|day| self.month.is_withheld(day)) {
+                self.import(format, first..=last).await?;
+            }
         }
         Ok(())
     }
@@ -232,6 +303,7 @@ impl Bookkeeper {
         });
         let number =
             text(&self.write(Method::POST, "/invoices", draft).await?["number"]).to_owned();
+        self.sales.push(Sale::new(day, EUR, total));
         self.invoices.push(Invoice {
             number,
             customer,
@@ -263,6 +335,7 @@ impl Bookkeeper {
         self.account.0.push(Transfer {
             day,
             amount: -amount,
+            purpose: Purpose::Payout,
             name: SUPPLIER,
             text: "Freight".to_owned(),
             end_to_end: Some(text(&attempt["end_to_end"]).to_owned()),
@@ -273,7 +346,10 @@ impl Bookkeeper {
 
     /// Books a payment, an unrelated credit or a reversal at the bank.
     fn receive(&mut self, day: Day) {
-        if !self.reversible.is_empty() && self.draws.chance(0.1) {
+        // The reversal of a credit that nobody has reviewed leaves both in the suspense account, so the month's end must
+        // not separate them.
+        let is_closing = day > self.month.last_day && !self.month.is_closed();
+        if !self.reversible.is_empty() && !is_closing && self.draws.chance(0.1) {
             let index = self.draws.range(0, self.reversible.len() as u64) as usize;
             let original = self.reversible.remove(index);
             self.world.mark("payment-reversed");
@@ -291,19 +367,27 @@ impl Bookkeeper {
             return;
         };
         let (name, total) = (CUSTOMERS[invoice.customer], invoice.total);
+        // A line can then always be assigned to one invoice of its price.
+        let is_confusable = other.customer != invoice.customer || other.total == total;
         let (name, amount, text) = match self.draws.range(0, 9) {
             0 => (THIRD_PARTY, total, format!("Refund {}", date(day))),
             1 => (THIRD_PARTY, total + 1, invoice.number.clone()),
-            2 => (name, total, other.number),
+            2 if is_confusable => (name, total, other.number),
             3 => (name, total / 2, invoice.number.clone()),
             4 | 5 => (name, total, "Thanks".to_owned()),
             6 => (name, total, invoice.number.replace('-', " ").to_lowercase()),
             _ => (name, total, invoice.number.clone()),
         };
         invoice.is_paid = name != THIRD_PARTY;
+        let purpose = if invoice.is_paid {
+            Purpose::Invoice { excess: 0 }
+        } else {
+            Purpose::Taxes
+        };
         let transfer = Transfer {
             day,
             amount,
+            purpose,
             name,
             text,
             ..Transfer::default()
@@ -381,17 +465,82 @@ impl Bookkeeper {
         Ok(())
     }
 
+    /// Assigns the lines that the engine has not matched, credits before their reversals.
+    async fn assign_lines(&mut self) -> Check {
+        let mut lines = self.lines("unmatched").await?;
+        lines.sort_by_key(|line| amount(&line["amount"]) < 0);
+        for line in lines {
+            let is_from = |name: &str| name.eq_ignore_ascii_case(text(&line["name"]));
+            let target = if let Some(customer) = CUSTOMERS.into_iter().position(is_from) {
+                json!({"invoices": [self.invoice_for(customer, &line).await?]})
+            } else if is_from(exports::IMPORTER) {
+                self.world.mark("exchange-difference");
+                json!({"invoices": [line["text"]]})
+            } else if is_from(THIRD_PARTY) {
+                json!({"ledger_account": TAXES})
+            } else {
+                let message = format!("expected a match by a reference or a rule, got {line}");
+                return Err(Violation("import", message));
+            };
+            let path = format!("/bank/lines/{}/assign", text(&line["id"]));
+            self.write(Method::POST, &path, target).await?;
+        }
+        Ok(())
+    }
+
+    /// Finds an invoice of a customer that a line can pay, or whose payment it can reverse.
+    async fn invoice_for(&mut self, customer: usize, line: &Value) -> Check<Value> {
+        let size = amount(&line["amount"]);
+        let filter = format!("&customer=c{customer}");
+        let invoices = self.api.list("", 100, &filter).await?;
+        let fits = |invoice: &&Value| {
+            let cents = |field: &str| invoice[field].as_i64().unwrap_or_default();
+            let received = cents("paid") - cents("refunded");
+            let has_price = [size.abs(), 2 * size.abs(), size - 1].contains(&cents("payable"));
+            has_price
+                && if size > 0 {
+                    received == 0
+                } else {
+                    received >= -size
+                }
+        };
+        let found = invoices.iter().find(fits);
+        found
+            .map(|invoice| invoice["number"].clone())
+            .ok_or_else(|| {
+                let message = format!("no invoice of its customer is left for {line}");
+                Violation("own-money", message)
+            })
+    }
+
+    /// Brings the books up to date with all that has arrived, and checks them.
     async fn audit(&mut self) -> Check {
-        while let Some(&day) = self.missing.last() {
+        while let Some(day) = self.next_statement() {
             self.import(Format::Statement, day..=day).await?;
         }
-        self.deliver_events(u64::MAX).await?;
+        self.await_charges().await?;
+        self.read_stripe().await?;
         self.api.drain().await?;
         self.resolve_payments().await?;
-        self.stripe
-            .list_payments(&mut self.outside.state().provider.lists);
         self.review().await?;
+        self.assign_lines().await?;
 
+        self.check_books().await?;
+        self.check_stripe().await?;
+        self.check_charged_once()?;
+        self.check_payers().await?;
+        if self.missing.is_empty() {
+            self.check_reconciliation().await?;
+        }
+        Ok(())
+    }
+
+    fn next_statement(&self) -> Option<Day> {
+        let mut missing = self.missing.iter().copied();
+        missing.rfind(|day| !self.month.is_withheld(*day))
+    }
+
+    async fn check_reconciliation(&mut self) -> Check {
         let mut backoff = Backoff::default();
         loop {
             let report = self.get("/bank/reconciliation").await?;
@@ -400,48 +549,12 @@ impl Bookkeeper {
                 format!("all statements are imported, but the gap is {gap}")
             })?;
             if report["agrees"] == true {
-                break;
+                return Ok(());
             }
             backoff
                 .wait(&self.world, || format!("books that agree, not {report}"))
                 .await?;
         }
-        self.check_balances().await?;
-        self.check_stripe().await?;
-        self.check_payers().await
-    }
-
-    async fn check_balances(&mut self) -> Check {
-        // The books start with the account's first line.
-        let first = self
-            .account
-            .0
-            .first()
-            .map_or(*self.days.end(), |transfer| transfer.day);
-        let last = *self.days.end();
-        // Old entries are dated on the day of their import, so only a later day has all of them.
-        let days = if self.has_old_entries {
-            last + 100..=last + 100
-        } else {
-            first..=last
-        };
-        for day in days {
-            let report = self
-                .get(&format!(
-                    "/ledger/trial-balance?ledger=978&date={}",
-                    date(day)
-                ))
-                .await?;
-            let booked = balance(&report, "assets:bank:main");
-            let expected = self.account.balance(day);
-            ensure(booked == Some(expected), "ledger-equals-bank", || {
-                format!(
-                    "on {} the bank has {expected} cents, and the ledger {booked:?}",
-                    date(day)
-                )
-            })?;
-        }
-        Ok(())
     }
 
     /// Checks that each matched line is from the invoice's customer, and that the invoices have no other money.
@@ -466,10 +579,12 @@ impl Bookkeeper {
             })?;
         }
 
+        matched += self.charged().len() as i64 * cards::TOTAL;
         let invoices = self.api.list("", 100, "").await?;
         let cents = |invoice: &Value, field: &str| invoice[field].as_i64().unwrap_or_default();
         let paid: i64 = invoices
             .iter()
+            .filter(|invoice| invoice["currency"] == EUR.code)
             .map(|invoice| cents(invoice, "paid") - cents(invoice, "refunded"))
             .sum();
         ensure(paid == matched, "own-money", || {

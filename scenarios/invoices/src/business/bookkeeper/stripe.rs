@@ -1,16 +1,31 @@
 //! The bookkeeper's card sales, and the audit of Stripe's payments.
 
-use super::{Bookkeeper, balance};
+use super::Bookkeeper;
 use crate::{
     api::Backoff,
-    business::cards::{self, Link, Payment},
+    business::{
+        DAY,
+        accounting::{self, EUR, Movement, STRIPE_TRANSIT, Sale},
+        bank::{Purpose, Transfer},
+        cards::{self, Link, Payment},
+    },
     check::{Check, Violation, agree, compare, ensure},
-    model::{amounts::decimal, calendar::Day, conflict, items, text},
+    model::{
+        amounts::decimal,
+        calendar::{Day, date},
+        conflict, items, text,
+    },
+};
+use holdfast_node::{
+    client::{Call, Effect},
+    http::ProblemKind,
 };
 use http::Method;
 use serde_json::{Value, json};
 
 const PAYMENTS: &str = "/billing/stripe-payments";
+/// The name of Stripe on the bank's statements.
+const PAYER: &str = "Stripe Payments Europe";
 
 impl Bookkeeper {
     pub(super) async fn sell_by_card(&mut self, day: Day) -> Check {
@@ -18,11 +33,12 @@ impl Bookkeeper {
         let lines = json!([{"name": "Lamp", "price": decimal(cards::TOTAL, 2)}]);
         let draft = json!({"id": id, "customer": cards::CUSTOMER, "lines": lines, "prices_include_tax": true, "finalize": true});
         self.write(Method::POST, "/invoices", draft).await?;
+        self.sales.push(Sale::new(day, EUR, cards::TOTAL));
 
-        let paid = {
-            let api = &mut self.outside.state().provider.objects;
-            self.stripe.charge(&id, api, &mut self.draws)
-        };
+        let now = self.stripe_time();
+        let paid = self.stripe.charge(&id, now, &mut self.draws);
+        self.stripe
+            .advance(now, &mut self.outside.state().provider, &mut self.draws);
         if let Some(paid) = paid {
             self.deliver(&paid).await?;
             let refund = json!({"id": "recorded", "amount": cards::PART, "method": "stripe"});
@@ -32,10 +48,59 @@ impl Bookkeeper {
         Ok(())
     }
 
+    fn stripe_time(&self) -> u64 {
+        (self.days.end() * DAY + DAY / 2) as u64 + self.world.now().as_secs()
+    }
+
+    pub(super) async fn add_payout_rule(&mut self) -> Check {
+        let rule =
+            json!({"name": "Stripe", "direction": "credit", "ledger_account": STRIPE_TRANSIT});
+        self.write(Method::PUT, "/bank/rules/stripe", rule)
+            .await
+            .map(drop)
+    }
+
+    /// Lets Stripe refund and dispute payments, debit a fee, and pay out.
+    pub(super) fn advance_stripe(&mut self) {
+        let now = self.stripe_time();
+        let api = &mut self.outside.state().provider;
+        self.stripe.advance(now, api, &mut self.draws);
+        if self.draws.chance(0.15) {
+            api.lists.charge_fee(150, EUR.code, now);
+        }
+
+        let amount = api.lists.balance(EUR.code);
+        if amount > 0 && self.draws.chance(0.3) {
+            let id = api.lists.pay_out(amount, EUR.code, now);
+            self.incoming.push(Transfer {
+                day: self.days.end() + 2,
+                amount,
+                purpose: Purpose::StripePayout,
+                name: PAYER,
+                text: format!("Payout {}", id.replace('_', " ")),
+                ..Transfer::default()
+            });
+        }
+    }
+
+    /// Has the engine read Stripe's lists, which have the events that have not arrived.
+    pub(super) async fn read_stripe(&mut self) -> Check {
+        let mut backoff = Backoff::default();
+        loop {
+            let path = "/invoices/billing/stripe-read";
+            let status = self.write(Method::POST, path, json!({})).await?;
+            if status["is_complete"] == true {
+                return Ok(());
+            }
+            let goal = || format!("Stripe's lists to be read, not {status}");
+            backoff.wait(&self.world, goal).await?;
+        }
+    }
+
     /// Delivers up to `limit` of Stripe's events.
     pub(super) async fn deliver_events(&mut self, limit: u64) -> Check {
         for _ in 0..limit {
-            let Some(event) = self.stripe.next_event(&mut self.draws) else {
+            let Some(event) = self.stripe.next_event(*self.days.end(), &mut self.draws) else {
                 break;
             };
             self.deliver(&event).await?;
@@ -53,18 +118,20 @@ impl Bookkeeper {
         })
     }
 
-    /// Assigns or dismisses the payments that name no invoice. All events must have been delivered.
+    /// Assigns or dismisses the payments that name no invoice. The engine must know all events.
     pub(super) async fn resolve_payments(&mut self) -> Check {
         self.check_unresolved().await?;
         for index in 0..self.stripe.payments.len() {
             let payment = self.stripe.payments[index].clone();
-            if payment.link != Link::Missing {
+            // Those of the month's last days may be overlooked until after the close.
+            if payment.link != Link::Missing || self.month.is_withheld(payment.day) {
                 continue;
             }
             self.stripe.payments[index].link = if self.draws.chance(0.6) {
                 self.assign(&payment).await?;
-                Link::Linked
+                Link::Assigned
             } else {
+                self.book_by_hand(&payment).await?;
                 let request = json!({"payment": payment.id()});
                 let reply = self
                     .write(Method::POST, "/invoices/billing/stripe-dismiss", request)
@@ -79,6 +146,9 @@ impl Bookkeeper {
             };
         }
 
+        if self.has_unresolved_payments() {
+            return Ok(());
+        }
         let reply = self
             .write(
                 Method::POST,
@@ -93,6 +163,48 @@ impl Bookkeeper {
             &reply,
         )?;
         self.check_unresolved().await
+    }
+
+    fn has_unresolved_payments(&self) -> bool {
+        let mut payments = self.stripe.payments.iter();
+        payments.any(|payment| payment.link == Link::Missing)
+    }
+
+    /// Books what remains of a payment as other income.
+    async fn book_by_hand(&mut self, payment: &Payment) -> Check {
+        let movements = Vec::from_iter(payment.transactions.iter().map(Movement::of));
+        let net: i64 = movements.iter().map(|it| it.amount - it.fee).sum();
+        let currency = movements[0].currency;
+        let mut accounts = [
+            accounting::stripe(currency),
+            accounting::other_income(currency),
+        ];
+        for account in &accounts {
+            // The engine may have opened it already, with another code.
+            let path = format!("/v1/ledger/accounts/{account}");
+            let call = Call::new(Method::PUT, path, Effect::Command);
+            let call = call.json(&json!({"ledger": currency.number}));
+            if let Err(problem) = self.api.send(&call).await? {
+                ensure(
+                    problem.kind == ProblemKind::WrongStatus,
+                    "rejection",
+                    || format!("opening {account}: expected success, got {problem}"),
+                )?;
+            }
+        }
+
+        if net < 0 {
+            accounts.reverse();
+        }
+        let [debit, credit] = accounts;
+        let day = self
+            .month
+            .late_date(payment.day)
+            .expect("the day is not withheld");
+        let entry =
+            json!({"date": date(day), "debit": {debit: net.abs()}, "credit": {credit: net.abs()}});
+        let path = format!("/ledger/transactions/{}", payment.id());
+        self.write(Method::PUT, &path, entry).await.map(drop)
     }
 
     /// Assigns a payment twice, and then tries another invoice.
@@ -143,11 +255,12 @@ impl Bookkeeper {
         }
     }
 
-    /// Checks each payment and its invoice, and waits until the ledger has Stripe's balances and fees.
+    /// Checks each payment and its invoice.
     pub(super) async fn check_stripe(&mut self) -> Check {
         let listed = self.await_fees().await?;
         let invoices = self.api.list("", 100, "&customer=card").await?;
-        for payment in &self.stripe.payments {
+        let payments = self.stripe.payments.iter();
+        for payment in payments.filter(|payment| payment.link != Link::Missing) {
             let find = |list: &[Value], id: &str| {
                 list.iter()
                     .find(|item| item["id"] == id)
@@ -160,48 +273,12 @@ impl Bookkeeper {
                 &find(&invoices, &payment.invoice),
             )?;
         }
-
-        for (currency, ledger) in [("EUR", 978), ("USD", 840)] {
-            let payments = Vec::from_iter(
-                self.stripe
-                    .linked()
-                    .filter(|payment| payment.balance().0 == currency),
-            );
-            let expected = [
-                (
-                    format!("assets:stripe:{currency}"),
-                    payments.iter().map(|payment| payment.balance().1).sum(),
-                ),
-                (
-                    format!("expenses:stripe-fees:{currency}"),
-                    payments.iter().flat_map(|payment| payment.fees()).sum(),
-                ),
-            ];
-            let mut backoff = Backoff::default();
-            loop {
-                let report = self
-                    .get(&format!("/ledger/trial-balance?ledger={ledger}"))
-                    .await?;
-                let booked = expected.clone().map(|(name, _)| {
-                    let booked = balance(&report, &name).unwrap_or(0);
-                    (name, booked)
-                });
-                if booked == expected {
-                    break;
-                }
-                backoff
-                    .wait(&self.world, || {
-                        format!("the balances {expected:?}, not {booked:?}")
-                    })
-                    .await?;
-            }
-        }
         Ok(())
     }
 }
 
 fn check_payment(payment: &Payment, listed: &Value, invoice: &Value) -> Check {
-    let is_linked = payment.link == Link::Linked;
+    let is_linked = payment.has_invoice();
     let expected = json!({
         "invoice": is_linked.then_some(&invoice["number"]),
         "received": decimal(cards::TOTAL, 2),
@@ -211,7 +288,7 @@ fn check_payment(payment: &Payment, listed: &Value, invoice: &Value) -> Check {
         "problem": null,
     });
     compare("card-payments", &payment.id(), &expected, listed)?;
-    let currency = payment.balance().0;
+    let currency = payment.currency();
     let fees = payment.fees();
     let mut expected = Vec::from_iter(fees.map(|fee| format!("{} {currency}", decimal(fee, 2))));
     let mut actual = Vec::from_iter(items(&listed["fees"]).iter().map(text));

@@ -5,7 +5,7 @@ use super::{Bookkeeper, CUSTOMERS, THIRD_PARTY};
 use crate::{
     business::{
         RELEASED,
-        bank::{Format, Transfer},
+        bank::{Format, Purpose, Transfer},
     },
     check::{Check, compare},
 };
@@ -24,7 +24,7 @@ impl Bookkeeper {
             return Ok(());
         }
 
-        let day = self.begin_day();
+        let day = self.begin_day().await?;
         let mut expected = Vec::new();
         for kind in 0..5 {
             let total = 1_000 + 300 * kind;
@@ -40,9 +40,16 @@ impl Bookkeeper {
                 _ => (THIRD_PARTY, total, "Refund", "unmatched"),
             };
             expected.push(json!({"state": state, "payer": name}));
+            let purpose = match name {
+                THIRD_PARTY => Purpose::Taxes,
+                _ => Purpose::Invoice {
+                    excess: (amount - total).max(0),
+                },
+            };
             self.account.0.push(Transfer {
                 day,
                 amount,
+                purpose,
                 name,
                 text: text.to_owned(),
                 ..Transfer::default()
