@@ -27,7 +27,7 @@ pub use accounts::{
 };
 #[doc(hidden)]
 pub use batch::first_open_day;
-pub use batch::{are_booked, book_all, describe_transfers, open_all};
+pub use batch::{are_booked, book_all, describe_dated_transfers, describe_transfers, open_all};
 pub use booking::is_of_closed_period;
 pub use changes::{ChangeReply, Changes, ChangesReply, ChangesRequest};
 pub(crate) use dated::DatedTotals;
