@@ -4,9 +4,11 @@ mod bank;
 mod catalog;
 mod control;
 mod customer_credit;
+mod dates;
 mod files;
 mod invoices;
 mod lists;
+mod payments;
 mod proof;
 mod receivables;
 mod report;
@@ -50,10 +52,11 @@ pub use stripe_payments::{
     StripeDismissal, StripePayment, StripePayments, StripePaymentsRequest,
 };
 pub use subscriptions::{Cancel, CancelRequest, Change, GetSubscription, Subscribe, Subscriptions};
-pub use taxes::{TaxAccount, TaxReport, TaxRow, Taxes, TaxesRequest};
+pub use taxes::{TaxAccount, TaxReport, TaxRow, Taxes, TaxesRequest, tax_values};
 
 use crate::{
     Invoices, Outside,
+    apply::Settlements,
     command::{Applied, Command, Order, Outcome, separated},
     stripe::account::StripeAccount,
     upgrade::Upgrade,
@@ -66,6 +69,7 @@ use holdfast_api::{
     typed_paths,
 };
 use holdfast_tables::Reader;
+use payments::{PayInCurrency, RefundInCurrency};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -79,6 +83,9 @@ const DEFINITION: Service = Service {
     foreign: stripe::STRIPE,
     tables: Some(|services, planted| {
         let services = services.with(StripeAccount {
+            mutant: planted.get(),
+        });
+        let services = services.with(Settlements {
             mutant: planted.get(),
         });
         services.with(Upgrade).with(Invoices {
@@ -95,8 +102,8 @@ const TYPED: &[Path] = typed_paths!("invoices":
     Finalize;
     SendInvoice;
     Remind;
-    Pay;
-    Refund;
+    PayInCurrency;
+    RefundInCurrency;
     Collect;
     GetCollection, SetCollection;
     Credit;
