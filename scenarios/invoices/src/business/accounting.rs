@@ -33,6 +33,7 @@ pub const USD: Currency = Currency {
 
 pub const VAT_PERCENT: i64 = 19;
 pub const BANK: &str = "assets:bank:main";
+pub const BANK_FEES: &str = "expenses:bank-fees:EUR";
 pub const TAXES: &str = "expenses:taxes";
 pub const STRIPE_TRANSIT: &str = "assets:in-transit:stripe:EUR";
 /// The days of each month on which the dollar has a new value, in euro cents.
@@ -193,6 +194,10 @@ impl Journal {
                 self.book(day, EUR, BANK, "liabilities:customer-credit:EUR", excess);
             }
             Purpose::Payout => self.book(day, EUR, BANK, "liabilities:payouts:EUR", amount),
+            Purpose::Short { charges } => {
+                self.book(day, EUR, BANK, &receivable(EUR), amount + charges);
+                self.book(day, EUR, BANK_FEES, BANK, charges);
+            }
             Purpose::StripePayout => self.book(day, EUR, BANK, STRIPE_TRANSIT, amount),
             Purpose::Export { billed_on, dollars } => {
                 // The receivable leaves the books at the value with which it has entered them.

@@ -22,6 +22,8 @@ pub enum Purpose {
     Payout,
     /// A customer pays euros for an invoice in dollars, with this issue date and total.
     Export { billed_on: Day, dollars: i64 },
+    /// A customer pays an invoice in euros, and the banks keep this much of it.
+    Short { charges: i64 },
     /// Stripe pays out a part of its balance.
     StripePayout,
 }

@@ -55,6 +55,7 @@ static FULL: FullLane = FullLane {
         "close-rejected",
         "exchange-difference",
         "invoice-paid",
+        "line-split",
         "month-closed-during-faults",
         "payment-reversed",
         "payout-debited",

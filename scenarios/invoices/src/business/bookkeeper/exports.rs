@@ -1,9 +1,9 @@
-//! Invoices in dollars, which are paid in euros or credited.
+//! The invoices of an importer, in dollars or euros. Their euros never arrive in full.
 
 use super::Bookkeeper;
 use crate::{
     business::{
-        accounting::{RATES, Sale, USD, in_euros},
+        accounting::{BANK_FEES, EUR, RATES, Sale, USD, in_euros},
         bank::{Purpose, Transfer},
     },
     check::Check,
@@ -14,7 +14,7 @@ use crate::{
     },
 };
 use http::Method;
-use serde_json::json;
+use serde_json::{Value, json};
 
 pub(super) const IMPORTER: &str = "Eagle Imports";
 const TOTAL: i64 = 23_800;
@@ -43,12 +43,12 @@ impl Bookkeeper {
         Ok(())
     }
 
-    /// May settle the oldest invoice in dollars, and issue another.
+    /// May settle the importer's oldest invoice, and issue another.
     pub(super) async fn export(&mut self, day: Day) -> Check {
         if !self.exports.is_empty() && self.draws.chance(0.5) {
-            let (number, sale) = self.exports.remove(0);
-            if self.draws.chance(0.3) {
-                let path = format!("/invoices/{number}/credit-notes");
+            let (id, sale) = self.exports.remove(0);
+            if self.draws.chance(0.25) {
+                let path = format!("/invoices/{id}/credit-notes");
                 self.write(Method::POST, &path, json!({})).await?;
                 self.sales.push(Sale {
                     day,
@@ -56,33 +56,56 @@ impl Bookkeeper {
                     ..sale
                 });
             } else {
-                // The customer's bank converts at a worse rate than the official one.
-                let margin = self.draws.range(0, 300) as i64;
-                self.account.0.push(Transfer {
-                    day,
-                    amount: in_euros(sale.total, day) - margin,
-                    purpose: Purpose::Export {
-                        billed_on: sale.day,
-                        dollars: sale.total,
-                    },
-                    name: IMPORTER,
-                    text: number,
-                    ..Transfer::default()
-                });
+                self.receive_export(day, id, &sale);
             }
         }
 
-        if self.draws.chance(0.4) {
+        if self.draws.chance(0.5) {
+            let currency = *self.draws.pick(&[USD, USD, EUR]);
+            let id = format!("{}-{day}", currency.code.to_lowercase());
             let draft = json!({
-                "id": format!("export-{day}"), "customer": "importer", "currency": USD.code,
+                "id": id, "customer": "importer", "currency": currency.code,
                 "lines": [{"name": "Work", "price": decimal(TOTAL, 2)}], "prices_include_tax": true, "finalize": true,
             });
-            let invoice = self.write(Method::POST, "/invoices", draft).await?;
-            let sale = Sale::new(day, USD, TOTAL);
+            self.write(Method::POST, "/invoices", draft).await?;
+            let sale = Sale::new(day, currency, TOTAL);
             self.sales.push(sale);
-            self.exports
-                .push((text(&invoice["number"]).to_owned(), sale));
+            self.exports.push((id, sale));
         }
         Ok(())
+    }
+
+    fn receive_export(&mut self, day: Day, id: String, sale: &Sale) {
+        // The banks deduct charges, or convert at a worse rate than the official one.
+        let loss = self.draws.range(1, 300) as i64;
+        let (value, purpose) = if sale.currency == EUR {
+            (sale.total, Purpose::Short { charges: loss })
+        } else {
+            let purpose = Purpose::Export {
+                billed_on: sale.day,
+                dollars: sale.total,
+            };
+            (in_euros(sale.total, day), purpose)
+        };
+        self.account.0.push(Transfer {
+            day,
+            amount: value - loss,
+            purpose,
+            name: IMPORTER,
+            text: id,
+            ..Transfer::default()
+        });
+    }
+
+    /// Returns the assignment of a line from the importer, whose text is the invoice's id.
+    pub(super) fn export_target(&self, line: &Value) -> Value {
+        let id = text(&line["text"]).to_lowercase();
+        if id.starts_with("eur") {
+            self.world.mark("line-split");
+            json!({"invoices": [id], "ledger_account": BANK_FEES})
+        } else {
+            self.world.mark("exchange-difference");
+            json!({"invoices": [id]})
+        }
     }
 }

@@ -70,7 +70,7 @@ pub struct Bookkeeper {
     /// Serves the objects of `stripe`.
     outside: Arc<Outside>,
     invoices: Vec<Invoice>,
-    /// The invoices in dollars that nobody has paid or credited, with their numbers.
+    /// The importer's invoices that nobody has paid or credited, with their ids.
     exports: Vec<(String, Sale)>,
     /// The invoices for which the saved card may still be charged.
     charging: Vec<String>,
@@ -474,8 +474,7 @@ impl Bookkeeper {
             let target = if let Some(customer) = CUSTOMERS.into_iter().position(is_from) {
                 json!({"invoices": [self.invoice_for(customer, &line).await?]})
             } else if is_from(exports::IMPORTER) {
-                self.world.mark("exchange-difference");
-                json!({"invoices": [line["text"]]})
+                self.export_target(&line)
             } else if is_from(THIRD_PARTY) {
                 json!({"ledger_account": TAXES})
             } else {
@@ -580,11 +579,11 @@ impl Bookkeeper {
         }
 
         matched += self.charged().len() as i64 * cards::TOTAL;
-        let invoices = self.api.list("", 100, "").await?;
+        let mut invoices = self.api.list("", 100, "").await?;
+        invoices.retain(|invoice| invoice["customer"] != "importer");
         let cents = |invoice: &Value, field: &str| invoice[field].as_i64().unwrap_or_default();
         let paid: i64 = invoices
             .iter()
-            .filter(|invoice| invoice["currency"] == EUR.code)
             .map(|invoice| cents(invoice, "paid") - cents(invoice, "refunded"))
             .sum();
         ensure(paid == matched, "own-money", || {
