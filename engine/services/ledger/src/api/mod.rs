@@ -22,6 +22,8 @@ mod transactions;
 mod transfers;
 mod translation;
 
+#[doc(hidden)]
+pub use crate::journal::LATE_SUFFIXES;
 pub use account_name::{AccountName, account_ids};
 
 pub use accounts::{
