@@ -259,7 +259,7 @@ impl Journal {
     pub fn stripe_transaction(&mut self, transaction: &Value) {
         let movement = Movement::of(transaction);
         let account = match text(&transaction["type"]) {
-            "payout" => STRIPE_TRANSIT.to_owned(),
+            "payout" | "payout_failure" => STRIPE_TRANSIT.to_owned(),
             "stripe_fee" => fees(EUR),
             _ => return self.card_payment(movement.day, &movement),
         };

@@ -315,6 +315,8 @@ impl Payment {
 #[derive(Default)]
 pub struct Stripe {
     pub payments: Vec<Payment>,
+    /// The id of a payout that will return to the balance tomorrow.
+    pub failing_payout: Option<String>,
     /// The events that have not been acknowledged for the last time, each with the day on which it arrives.
     undelivered: Vec<(Day, Value)>,
 }

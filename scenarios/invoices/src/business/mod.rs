@@ -1,7 +1,9 @@
 //! `business`: invoices, payouts, the bank book and the ledger of one company, against a bank that knows the truth.
 //!
 //! The bank's statements are late, overlapping, truncated and in several formats. Its transfers are ambiguous,
-//! misdirected or reversed. Card payments are refunded and disputed. The business continues after the faults, and after a restore if the plan has one.
+//! misdirected, short or reversed, and some pay invoices in dollars. Card payments are refunded, disputed and paid out,
+//! and their events arrive days late or never. The company closes a month, and continues after the faults. If the plan
+//! has a restore, that loses a day. The balances must equal those of a [model](accounting).
 //!
 //! Some seeds run the scripts of a [`migration`] instead.
 
@@ -79,7 +81,7 @@ impl Scenario for Business {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.to_owned(),
-            description: "the books of a company: the ledger equals the bank every day, and invoices are paid only by their customers".to_owned(),
+            description: "the books of a company: a model predicts every balance at the close of a month, and invoices are paid only by their customers".to_owned(),
             finds: ["bank lines booked twice", "wrong matches"].map(str::to_owned).to_vec(),
             lanes: vec![FULL.info()],
         }

@@ -169,7 +169,7 @@ impl Bookkeeper {
         self.write(Method::PATCH, "/bank/accounts/main", json!({}))
             .await?;
         self.set_up_exports().await?;
-        self.add_payout_rule().await?;
+        self.set_up_stripe().await?;
 
         for _ in 0..DAYS_BEFORE {
             self.next_day().await?;

@@ -52,7 +52,11 @@ impl Bookkeeper {
         (self.days.end() * DAY + DAY / 2) as u64 + self.world.now().as_secs()
     }
 
-    pub(super) async fn add_payout_rule(&mut self) -> Check {
+    /// Sets the first day that is read from Stripe, and a rule for its payouts.
+    pub(super) async fn set_up_stripe(&mut self) -> Check {
+        let since = json!({"since": date(*self.days.start())});
+        self.write(Method::POST, "/invoices/billing/stripe-read", since)
+            .await?;
         let rule =
             json!({"name": "Stripe", "direction": "credit", "ledger_account": STRIPE_TRANSIT});
         self.write(Method::PUT, "/bank/rules/stripe", rule)
@@ -69,9 +73,17 @@ impl Bookkeeper {
             api.lists.charge_fee(150, EUR.code, now);
         }
 
+        if let Some(id) = self.stripe.failing_payout.take() {
+            api.lists.fail_payout(&id, now);
+        }
+
         let amount = api.lists.balance(EUR.code);
         if amount > 0 && self.draws.chance(0.3) {
             let id = api.lists.pay_out(amount, EUR.code, now);
+            if self.draws.chance(0.2) {
+                self.stripe.failing_payout = Some(id);
+                return;
+            }
             self.incoming.push(Transfer {
                 day: self.days.end() + 2,
                 amount,
