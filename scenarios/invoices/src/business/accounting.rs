@@ -65,6 +65,10 @@ pub fn vat_account(currency: Currency) -> String {
     format!("liabilities:vat:{}:{VAT_PERCENT}", currency.code)
 }
 
+fn is_earnings(account: &str) -> bool {
+    account.starts_with("income:") || account.starts_with("expenses:")
+}
+
 fn conversion(currency: Currency) -> String {
     format!("equity:conversion:{}", currency.code)
 }
@@ -109,6 +113,13 @@ impl Sale {
 
     pub fn vat(&self) -> i64 {
         self.total - self.net()
+    }
+
+    pub fn vat_in_euros(&self) -> i64 {
+        match self.currency {
+            EUR => self.vat(),
+            _ => in_euros(self.vat(), self.rate_day),
+        }
     }
 }
 
@@ -168,6 +179,40 @@ impl Journal {
                 *balances.entry(posting.account.clone()).or_default() += posting.amount;
             }
         }
+        balances.retain(|_, balance| *balance != 0);
+        balances
+    }
+
+    /// Returns the balances of both currencies in euros. `revaluation` is the account that balances them.
+    pub fn home_balances(&self, day: Day, sales: &[Sale], revaluation: &str) -> Balances {
+        let mut balances = self.balances(EUR, day);
+        for (account, balance) in self.balances(USD, day) {
+            balances.insert(account, in_euros(balance, day));
+        }
+
+        // Income and expenses keep the value of their own days, and VAT is owed as it was declared.
+        let mut hundredths = Balances::new();
+        for posting in &self.0 {
+            if posting.currency == USD && posting.day <= day && is_earnings(&posting.account) {
+                let sum = hundredths.entry(posting.account.clone()).or_default();
+                *sum += in_euros(100 * posting.amount, posting.day);
+            }
+        }
+        balances.extend(
+            hundredths
+                .into_iter()
+                .map(|(account, sum)| (account, divide(sum, 100))),
+        );
+        let exports = sales
+            .iter()
+            .filter(|sale| sale.currency == USD && sale.day <= day);
+        balances.insert(
+            vat_account(USD),
+            -exports.map(Sale::vat_in_euros).sum::<i64>(),
+        );
+
+        balances.retain(|account, _| !account.starts_with("equity:conversion:"));
+        balances.insert(revaluation.to_owned(), -balances.values().sum::<i64>());
         balances.retain(|_, balance| *balance != 0);
         balances
     }
@@ -269,7 +314,7 @@ impl Journal {
     /// Moves the income and the expenses in euros up to a day to an equity account.
     pub fn close(&mut self, day: Day, equity: &str) {
         for (account, balance) in self.balances(EUR, day) {
-            if account.starts_with("income:") || account.starts_with("expenses:") {
+            if is_earnings(&account) {
                 self.book(day, EUR, equity, &account, balance);
             }
         }

@@ -1,11 +1,11 @@
 //! The end of the month: the close, and the comparison of the reports with the [model](crate::business::accounting).
 
-use super::{Bookkeeper, PRICES, amount, balance};
+use super::{Bookkeeper, PRICES, amount, balance, restore::SUBSCRIBER};
 use crate::{
     api::Backoff,
     business::{
         accounting::{
-            BANK, Balances, Currency, EUR, Journal, Movement, STRIPE_TRANSIT, Sale, USD, in_euros,
+            BANK, Balances, Currency, EUR, Journal, Movement, STRIPE_TRANSIT, Sale, USD,
             vat_account,
         },
         cards::Link,
@@ -48,7 +48,7 @@ impl Month {
         Month {
             first_day,
             last_day,
-            closed_on: last_day + draws.range(1, 4) as i64,
+            closed_on: last_day + *draws.pick(&[1, 1, 2, 3]),
             late_days: last_day + 1 - *draws.pick(&[0, 0, 1, 2])..=last_day,
             retains_profit: draws.chance(0.3),
             filed: Vec::new(),
@@ -210,7 +210,7 @@ impl Bookkeeper {
 
         let taxes = tax_report(&(self.month.first_day..=last_day));
         let home = format!("/ledger/trial-balance?home=true&date={}", date(last_day));
-        let mut paths = vec![format!("{taxes}&home=true"), taxes, home];
+        let mut paths = vec![format!("{taxes}&home=true"), taxes, home.clone()];
         paths.extend([EUR, USD].map(|currency| trial_balance(currency, last_day)));
         for path in paths {
             let report = self.get(&path).await?;
@@ -219,6 +219,7 @@ impl Bookkeeper {
         for currency in [EUR, USD] {
             self.await_balances(currency, last_day).await?;
         }
+        self.check_home_balances(&home).await?;
 
         let mut days = self.account.0.iter().map(|transfer| transfer.day);
         if days.any(|day| self.month.late_days.contains(&day)) {
@@ -228,6 +229,22 @@ impl Bookkeeper {
             self.issue_forgotten().await?;
         }
         Ok(())
+    }
+
+    /// Checks the trial balance of the closed month in the home currency.
+    async fn check_home_balances(&mut self, path: &str) -> Check {
+        let class = if self.month.retains_profit {
+            "equity"
+        } else {
+            "income"
+        };
+        let revaluation = format!("{class}:currency-revaluation");
+        let journal = self.journal();
+        let expected = journal.home_balances(self.month.last_day, &self.sales, &revaluation);
+        let differences = differences(&expected, &self.get(path).await?);
+        ensure(differences.is_empty(), "balances", || {
+            format!("{path}: expected {}", differences.join("; "))
+        })
     }
 
     /// Returns whether the books of the month lack money that has moved, or have money in transit.
@@ -283,7 +300,7 @@ impl Bookkeeper {
         let last_day = self.month.last_day;
         let lines = json!([{"name": "Work", "price": decimal(PRICES[0], 2)}]);
         let draft = json!({
-            "id": "forgotten", "customer": super::restore::SUBSCRIBER, "issue_date": date(last_day - 1), "lines": lines,
+            "id": "forgotten", "customer": SUBSCRIBER, "issue_date": date(last_day - 1), "lines": lines,
             "prices_include_tax": true, "finalize": true,
         });
         self.write(Method::POST, "/invoices", draft).await?;
@@ -294,12 +311,8 @@ impl Bookkeeper {
     /// Checks the VAT of a period in euros.
     async fn check_home_vat(&mut self, days: &RangeInclusive<Day>) -> Check {
         let report = self.get(&format!("{}&home=true", tax_report(days))).await?;
-        let value = |sale: &Sale| match sale.currency {
-            EUR => sale.vat(),
-            _ => in_euros(sale.vat(), sale.rate_day),
-        };
         let sales = self.sales.iter().filter(|sale| days.contains(&sale.day));
-        let vat: i64 = sales.map(value).sum();
+        let vat: i64 = sales.map(Sale::vat_in_euros).sum();
         ensure(
             total(&report["rates"], EUR, "tax") == vat,
             "tax-returns",

@@ -99,7 +99,10 @@ impl Bookkeeper {
 
     /// Returns the assignment of a line from the importer, whose text is the invoice's id.
     pub(super) fn export_target(&self, line: &Value) -> Value {
-        let id = text(&line["text"]).to_lowercase();
+        // MT940 has upper case, and a tag before the text.
+        let id = text(&line["text"])
+            .trim_start_matches("SVWZ+")
+            .to_lowercase();
         if id.starts_with("eur") {
             self.world.mark("line-split");
             json!({"invoices": [id], "ledger_account": BANK_FEES})

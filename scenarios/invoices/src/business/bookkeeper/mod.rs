@@ -49,7 +49,7 @@ const FORMATS: [Format; 4] = [
     Format::Csv,
 ];
 /// The maximum number of days before the faults end, and the minimum number after them.
-const DAYS_BEFORE: i64 = 10;
+const DAYS_BEFORE: i64 = 8;
 const DAYS_AFTER: i64 = 2;
 
 #[derive(Clone)]
@@ -114,7 +114,7 @@ impl Bookkeeper {
         let mut draws = Draws::new(world.plan().seed, Domain::Workload, SWARM);
         let start = (WORLD_BEGINS.as_nanos() / SECOND) as i64 / DAY;
         let month = Month::new(start, &mut draws);
-        let first = month.last_day - draws.range(2, 5) as i64;
+        let first = month.last_day - draws.range(2, 4) as i64;
         // At noon, no error of a clock changes its date.
         step_clocks(world, &outside, (first - 1 - start) * DAY + DAY / 2);
         Bookkeeper {
@@ -171,13 +171,15 @@ impl Bookkeeper {
         self.set_up_exports().await?;
         self.set_up_stripe().await?;
 
+        // At the fast pace, the month is often closed while the faults last.
+        let max_pause = *self.draws.pick(&[200, 200, 2_000]);
         for _ in 0..DAYS_BEFORE {
             self.next_day().await?;
             if self.world.now() >= self.world.horizon() {
                 break;
             }
             self.world
-                .sleep(Duration::from_millis(self.draws.range(0, 2_000)))
+                .sleep(Duration::from_millis(self.draws.range(0, max_pause)))
                 .await;
         }
         if cluster::is_restored(&self.world) {
@@ -271,7 +273,7 @@ impl Bookkeeper {
 
         if !self.month.is_closed() && day >= self.month.closed_on {
             self.close_month().await?;
-        } else if self.draws.chance(0.1) {
+        } else if self.draws.chance(0.05) {
             self.audit().await?;
         }
         Ok(())
@@ -318,9 +320,15 @@ impl Bookkeeper {
         let (id, amount) = (format!("bill-{day}"), *self.draws.pick(&PRICES));
         let order = json!({"id": id, "amount": decimal(amount, 2), "name": SUPPLIER, "iban": "DE02120300000000202051"});
         self.write(Method::POST, "/payouts", order).await?;
-        self.world.sleep(Duration::from_secs(2)).await;
+        let mut payout = Value::Null;
+        for delay in [200, 800, 1_000] {
+            self.world.sleep(Duration::from_millis(delay)).await;
+            payout = self.get(&format!("/payouts/{id}")).await?;
+            if payout["attempts"][0]["file"].is_string() {
+                break;
+            }
+        }
 
-        let payout = self.get(&format!("/payouts/{id}")).await?;
         let attempt = &payout["attempts"][0];
         let Some(file) = attempt["file"].as_str() else {
             return Ok(());
