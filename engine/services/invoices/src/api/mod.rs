@@ -82,10 +82,10 @@ const DEFINITION: Service = Service {
     paths: &joined::<{ TYPED.len() + files::PATHS.len() }>(TYPED, files::PATHS),
     foreign: stripe::STRIPE,
     tables: Some(|services, planted| {
-        let services = services.with(StripeAccount {
+        let services = services.with(Settlements {
             mutant: planted.get(),
         });
-        let services = services.with(Settlements {
+        let services = services.with(StripeAccount {
             mutant: planted.get(),
         });
         services.with(Upgrade).with(Invoices {
