@@ -173,3 +173,20 @@ pub(super) async fn accounts_on(
     }
     Ok(accounts)
 }
+
+/// Returns the days until `last` on which `ledger_id` has a closing entry, in ascending order.
+pub(super) async fn closing_days(
+    context: &RequestContext<'_>,
+    ledger_id: u32,
+    last: u32,
+) -> Result<Vec<u32>, Problem> {
+    // This also brings the closing entries up to date.
+    let accounts = accounts_on(context, ledger_id, Some(last), true).await?;
+    let dated = ledger(context)?.dated.lock().await;
+    let closings = accounts.iter().flat_map(|account| {
+        let days = (account.id, 0)..=(account.id, last);
+        dated.closings.0.range(days)
+    });
+    let days = BTreeSet::from_iter(closings.map(|((_, day), _)| *day));
+    Ok(Vec::from_iter(days))
+}

@@ -4,6 +4,7 @@
 //! day of each entry. The amount by which debits and credits then differ is the gain or loss from revaluation.
 
 use super::{
+    dated::closing_days,
     money,
     reports::{Books, Line, books},
     sums::sums,
@@ -96,35 +97,6 @@ impl LedgerReader<'_> {
         Ok(Accounts::from_iter(
             books.lines.into_iter().map(|line| (line.id, line)),
         ))
-    }
-
-    /// Returns the sum of the debits of all closing entries until a day. It grows with each of them.
-    async fn closed_sum(&self, day: u32) -> Result<u128, Problem> {
-        let debits = |accounts: Accounts| {
-            let debits = accounts.into_values().map(|line| line.debits);
-            debits.fold(0, u128::wrapping_add)
-        };
-        let all = debits(self.accounts(day, true).await?);
-        Ok(all.wrapping_sub(debits(self.accounts(day, false).await?)))
-    }
-
-    /// Finds the days until `last` that have a closing entry, in ascending order, by bisection.
-    async fn closing_days(&self, last: u32) -> Result<Vec<u32>, Problem> {
-        let mut days = Vec::new();
-        let mut ranges = vec![((0, 0), (last, self.closed_sum(last).await?))];
-        while let Some((start @ (first, before), end @ (last, after))) = ranges.pop() {
-            if before == after {
-                continue;
-            }
-            if first == last {
-                days.push(first);
-                continue;
-            }
-            let middle = first.midpoint(last);
-            let sum = self.closed_sum(middle).await?;
-            ranges.extend([((middle + 1, sum), end), (start, (middle, sum))]);
-        }
-        Ok(days)
     }
 }
 
@@ -260,7 +232,8 @@ impl Foreign<'_> {
         let mut first = 0;
         if cutoff.with_closings {
             let mut closed = BTreeMap::new();
-            for day in self.reader.closing_days(cutoff.closed_until()).await? {
+            let LedgerReader { context, ledger } = self.reader;
+            for day in closing_days(context, ledger, cutoff.closed_until()).await? {
                 self.add_entries(first, day).await?;
                 self.add_closing(day, &mut closed).await?;
                 first = day + 1;
@@ -397,8 +370,7 @@ pub(super) async fn home_books(
     let mut closed = 0;
     let ledger = home.number().into();
     if with_closings
-        && let Some(day) = (LedgerReader { context, ledger })
-            .closing_days(cutoff.closed_until())
+        && let Some(day) = closing_days(context, ledger, cutoff.closed_until())
             .await?
             .pop()
     {
