@@ -363,7 +363,13 @@ impl Stripe {
         for payment in &mut self.payments {
             payment.time = time;
             payment.advance(today, draws);
+        }
+        self.publish(today, api, draws);
+    }
 
+    /// Adds the new objects to the API, and sends the new events.
+    pub fn publish(&mut self, today: Day, api: &mut provider::State, draws: &mut Draws) {
+        for payment in &mut self.payments {
             let (events, transactions) = payment.listed;
             payment.listed = (payment.events.len(), payment.transactions.len());
             for event in &payment.events[events..] {

@@ -38,8 +38,9 @@ impl Bookkeeper {
         let now = self.stripe_time();
         let paid = self.stripe.charge(&id, now, &mut self.draws);
         self.stripe
-            .advance(now, &mut self.outside.state().provider, &mut self.draws);
+            .publish(day, &mut self.outside.state().provider, &mut self.draws);
         if let Some(paid) = paid {
+            // The refund is recorded before Stripe makes it. Afterwards it would count as a second one.
             self.deliver(&paid).await?;
             let refund = json!({"id": "recorded", "amount": cards::PART, "method": "stripe"});
             self.write(Method::POST, &format!("/invoices/{id}/refunds"), refund)
