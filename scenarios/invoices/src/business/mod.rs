@@ -1,10 +1,13 @@
 //! `business`: invoices, payouts, the bank book and the ledger of one company, against a bank that knows the truth.
 //!
 //! The bank's statements are late, overlapping, truncated and in several formats. Its transfers are ambiguous,
-//! misdirected or reversed. Card payments are refunded and disputed. The business continues after the faults, and after a restore if the plan has one.
+//! misdirected, short or reversed, and some pay invoices in dollars. Card payments are refunded, disputed and paid out,
+//! and their events arrive days late or never. The company closes a month, and continues after the faults. If the plan
+//! has a restore, that loses a day. The balances must equal those of a [model](accounting).
 //!
 //! Some seeds run the scripts of a [`migration`] instead.
 
+mod accounting;
 mod bank;
 mod bookkeeper;
 mod cards;
@@ -13,7 +16,7 @@ mod migration;
 pub use bank::camt_file;
 
 use super::{
-    SECOND,
+    MAX_CLOCK_ERROR, SECOND,
     check::Violation,
     outside::{self, Outside, provider},
 };
@@ -30,6 +33,8 @@ use holdfast_sim::{full::World, plan::FaultPlan};
 pub struct Business;
 
 const NAME: &str = "business";
+/// The seconds of a day.
+const DAY: i64 = 86_400;
 /// The data version of the last release.
 const RELEASED: u32 = 16;
 
@@ -45,9 +50,21 @@ static FULL: FullLane = FullLane {
     name: NAME,
     default_seeds: 8,
     marks: &[
+        "charge-answer-lost",
+        "charge-cancelled",
+        "charge-declined",
+        "charge-lost-in-restore",
+        "close-rejected",
+        "exchange-difference",
         "invoice-paid",
+        "line-split",
+        "month-closed-during-faults",
         "payment-reversed",
         "payout-debited",
+        "provider-error-stored",
+        "provider-event-repeated",
+        "statement-after-close",
+        "stripe-payout-in-transit",
         "truncated-file-rejected",
     ],
     // Stripe's API, and the bookkeeper before and after the faults.
@@ -56,7 +73,7 @@ static FULL: FullLane = FullLane {
     events: EventMenu::cluster(&["bank", "invoices", "payouts"])
         .with_frequent_upgrades()
         .without_wrong_clock(),
-    max_clock_error_ns: None,
+    max_clock_error_ns: Some(MAX_CLOCK_ERROR),
     simulate: |world, run| Box::pin(simulate(world, run)),
 };
 
@@ -64,7 +81,7 @@ impl Scenario for Business {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.to_owned(),
-            description: "the books of a company: the ledger equals the bank every day, and invoices are paid only by their customers".to_owned(),
+            description: "the books of a company: a model predicts every balance at the close of a month, and invoices are paid only by their customers".to_owned(),
             finds: ["bank lines booked twice", "wrong matches"].map(str::to_owned).to_vec(),
             lanes: vec![FULL.info()],
         }
@@ -116,7 +133,7 @@ async fn work(world: &World) -> Result<u64, Violation> {
     let (own, outside) = (world.clone(), Outside::serve(world));
     let first_half = world.client("bookkeeper", move |host| async move {
         let mut bookkeeper = Bookkeeper::new(&own, &host, outside);
-        Box::pin(bookkeeper.start()).await.map(|()| bookkeeper)
+        Box::pin(bookkeeper.start(&host)).await.map(|()| bookkeeper)
     });
     let Some(mut bookkeeper) = first_half.await.transpose()? else {
         return Ok(0);
