@@ -10,7 +10,10 @@ class ClosedPeriods(Case):
     def reports(self, since, until):
         taxes = self.ask("GET", f"/billing/taxes?since={day(since)}&until={day(until)}")
         aged = self.ask("GET", f"/billing/receivables?as_of={day(until)}")
-        return [[row[name] for row in rows] for name, rows in [("tax", taxes["rates"]), ("tax", taxes["accounts"]), ("open", aged["totals"])]]
+        return [
+            [row[name] for row in rows]
+            for name, rows in [("tax", taxes["rates"]), ("tax", taxes["accounts"]), ("open", aged["totals"])]
+        ]
 
     def test_late_documents_count_in_the_open_period(self):
         self.open_shop()
@@ -61,14 +64,16 @@ class CreditedLines(Case):
     def test_a_line_is_credited_at_most_once(self):
         self.open_shop()
         chair, table = line(100, name="Chair", quantity=2), line(4000, name="Table")
-        for index, (accepted, rejected) in enumerate([
-            ([{"line": 1}], [{"line": 1, "quantity": 1}]),
-            ([{"line": 1, "quantity": "1.5"}], [{"name": "chair", "quantity": 1}]),
-            ([{"line": 2, "price": 1}], [{"line": 1}, {"line": 1}]),
-            ([{"line": 1, "price": 200}], [{"line": 1, "price": "0.01"}]),
-            ([{"line": 1, "price": 10}], [{"line": 1}]),
-            ([{"line": 1, "quantity": 1}], [{"line": 1, "quantity": 3, "price": 40}]),
-        ]):
+        for index, (accepted, rejected) in enumerate(
+            [
+                ([{"line": 1}], [{"line": 1, "quantity": 1}]),
+                ([{"line": 1, "quantity": "1.5"}], [{"name": "chair", "quantity": 1}]),
+                ([{"line": 2, "price": 1}], [{"line": 1}, {"line": 1}]),
+                ([{"line": 1, "price": 200}], [{"line": 1, "price": "0.01"}]),
+                ([{"line": 1, "price": 10}], [{"line": 1}]),
+                ([{"line": 1, "quantity": 1}], [{"line": 1, "quantity": 3, "price": 40}]),
+            ]
+        ):
             id = f"i{index}"
             self.issue(chair, table, id=id)
             first = self.credit(id, *accepted, id=f"c{index}")

@@ -65,10 +65,18 @@ class Payments(Shop):
         self.assertEqual(self.state("a", "status", "paid"), ("paid", 100000))
         self.assertEqual(
             self.balances(),
-            {"income:sales:USD": -100000, "equity:conversion:USD": 100000, "equity:conversion:EUR": -90000,
-             "assets:bank:EUR": 87500, "expenses:exchange-losses:EUR": 2500},
+            {
+                "income:sales:USD": -100000,
+                "equity:conversion:USD": 100000,
+                "equity:conversion:EUR": -90000,
+                "assets:bank:EUR": 87500,
+                "expenses:exchange-losses:EUR": 2500,
+            },
         )
-        self.assertEqual(self.trial_balance(), {"income:sales:USD": -90000, "assets:bank:EUR": 87500, "expenses:exchange-losses:EUR": 2500})
+        self.assertEqual(
+            self.trial_balance(),
+            {"income:sales:USD": -90000, "assets:bank:EUR": 87500, "expenses:exchange-losses:EUR": 2500},
+        )
         self.proof("a")
 
         self.refuses("was paid in EUR", "refund", "a", "--amount", "1000.00")
@@ -105,8 +113,15 @@ class Payments(Shop):
         self.say("pay", "eur", "--amount", "137.50", "--currency", "USD", "--method", "cash")
         self.assertEqual(
             self.trial_balance(),
-            {"assets:bank:JPY": 88450, "income:sales:USD": -90000, "expenses:exchange-losses:EUR": 1550, "assets:cash:USD": 12100,
-             "income:sales:EUR": -10000, "liabilities:vat:EUR:19": -1900, "income:exchange-gains:EUR": -200},
+            {
+                "assets:bank:JPY": 88450,
+                "income:sales:USD": -90000,
+                "expenses:exchange-losses:EUR": 1550,
+                "assets:cash:USD": 12100,
+                "income:sales:EUR": -10000,
+                "liabilities:vat:EUR:19": -1900,
+                "income:exchange-gains:EUR": -200,
+            },
         )
         self.proof("usd")
         self.proof("eur")
@@ -124,7 +139,10 @@ class Payments(Shop):
 
         self.assign(id, "--invoices", "a", "--invoices", "b")
         after = self.reconciled()
-        self.assertEqual([after.get(name) for name in ["assets:receivable:USD", "assets:bank:USD", "assets:bank:EUR"]], [None, None, 133500])
+        self.assertEqual(
+            [after.get(name) for name in ["assets:receivable:USD", "assets:bank:USD", "assets:bank:EUR"]],
+            [None, None, 133500],
+        )
         self.assertEqual((after["expenses:exchange-losses:EUR"], after["income:exchange-gains:EUR"]), (1000, -500))
 
         # The entries are taken back as they were booked.
@@ -143,8 +161,16 @@ class Payments(Shop):
 
         def statement(number, mark, opening, closing):
             date = day(number - 3)[2:].replace("-", "")
-            rows = [":20:S", ":25:DE89370400440532013000", f":28C:{number}/1", f":60F:C{date}EUR{opening},00",
-                    f":61:{date}{date[2:]}{mark}875,00NTRFNONREF", ":86:166?20Order 4711?32Arts", f":62F:C{date}EUR{closing},00", "-"]
+            rows = [
+                ":20:S",
+                ":25:DE89370400440532013000",
+                f":28C:{number}/1",
+                f":60F:C{date}EUR{opening},00",
+                f":61:{date}{date[2:]}{mark}875,00NTRFNONREF",
+                ":86:166?20Order 4711?32Arts",
+                f":62F:C{date}EUR{closing},00",
+                "-",
+            ]
             (self.folder / "bank.sta").write_text("\r\n".join(rows))
             self.engine("bank", "import", "bank.sta")
 
@@ -161,7 +187,10 @@ class Payments(Shop):
         id = self.bank_line("875.00")
         self.assertIn("0.00 USD outstanding", self.assign(id, "--invoices", "a", code=1))
         self.say("dismiss", id)
-        self.assertEqual({name: amount for name, amount in self.reconciled().items() if name.startswith("assets")}, {"assets:bank:EUR": 87500})
+        self.assertEqual(
+            {name: amount for name, amount in self.reconciled().items() if name.startswith("assets")},
+            {"assets:bank:EUR": 87500},
+        )
 
 
 class Reports(Shop):
@@ -169,9 +198,16 @@ class Reports(Shop):
         self.open_abroad()
         self.dollars("a")
         self.dollars("b", 100, offset=-10)
-        self.assertEqual(self.trial_balance("--date", day(-11)), {"assets:receivable:USD": 90000, "income:sales:USD": -90000})
-        self.assertEqual(self.trial_balance(), {"assets:receivable:USD": 96800, "income:sales:USD": -98800, "income:currency-revaluation": 2000})
-        self.assertEqual([self.net_income(-40, -11), self.net_income(-10, 0), self.net_income(-40, 0)], [90000, 6800, 96800])
+        self.assertEqual(
+            self.trial_balance("--date", day(-11)), {"assets:receivable:USD": 90000, "income:sales:USD": -90000}
+        )
+        self.assertEqual(
+            self.trial_balance(),
+            {"assets:receivable:USD": 96800, "income:sales:USD": -98800, "income:currency-revaluation": 2000},
+        )
+        self.assertEqual(
+            [self.net_income(-40, -11), self.net_income(-10, 0), self.net_income(-40, 0)], [90000, 6800, 96800]
+        )
         self.assertRegex(self.ledger("balance-sheet", "--home"), "total assets +968.00 EUR(.|\n)*earnings +968.00 EUR")
 
     def test_closing_entries_move_the_historical_values(self):
@@ -186,8 +222,15 @@ class Reports(Shop):
         self.dollars("b", 100, offset=-2)
         self.assertEqual(
             self.trial_balance(),
-            {"assets:receivable:USD": 93500, "assets:receivable:EUR": 10000, "equity:kept:USD": -90000, "equity:kept:EUR": -10000,
-             "equity:currency-revaluation": 2000, "income:sales:USD": -8500, "income:currency-revaluation": 3000},
+            {
+                "assets:receivable:USD": 93500,
+                "assets:receivable:EUR": 10000,
+                "equity:kept:USD": -90000,
+                "equity:kept:EUR": -10000,
+                "equity:currency-revaluation": 2000,
+                "income:sales:USD": -8500,
+                "income:currency-revaluation": 3000,
+            },
         )
         self.assertEqual([self.net_income(-40, -6), self.net_income(-5, 0)], [98000, 5500])
 
@@ -236,4 +279,6 @@ class Reports(Shop):
         self.ledger_refuses("delete them first", "set-home-currency", "GBP")
         self.ledger_refuses("is the home currency", "set-rate", "EUR", day(0), "--rate", "1")
         self.ledger_refuses("above 0", "set-rate", "USD", day(0), "--rate", "0")
-        self.assertEqual([json.loads(one)["rate"] for one in self.ledger("rates", "--json").splitlines()], ["0.91", "0.9"])
+        self.assertEqual(
+            [json.loads(one)["rate"] for one in self.ledger("rates", "--json").splitlines()], ["0.91", "0.9"]
+        )

@@ -61,7 +61,10 @@ class ReadBack(StripeCase):
         self.assertEqual(self.payments("a"), [(day(-10), 11900), (day(-9), -900)])
         balances = self.balances()
         self.assertEqual((balances["assets:in-transit:stripe:EUR"], balances["expenses:stripe-fees:EUR"]), (5000, 330))
-        self.assertRegex(self.engine("ledger", "trial-balance", "--ledger", 978, "--date", day(-5)).stdout, r"in-transit:stripe:EUR +80\.?00")
+        self.assertRegex(
+            self.engine("ledger", "trial-balance", "--ledger", 978, "--date", day(-5)).stdout,
+            r"in-transit:stripe:EUR +80\.?00",
+        )
         self.assertIn(f"po_1  failed  arrival {day(-3)}", self.say("stripe-transactions"))
         self.assertEqual(self.say("stripe-transactions", "--unbooked"), "")
 
@@ -70,7 +73,9 @@ class ReadBack(StripeCase):
         self.stripe.transaction("topup", 700, ago(0), currency="usd")
         self.say("pay", "a", "--method", "stripe")
         balances = self.reconcile(code=1)
-        self.assertEqual((balances["assets:stripe:EUR"], balances["assets:stripe:USD"]), (("119.00", "0.00"), ("0.00", "7.00")))
+        self.assertEqual(
+            (balances["assets:stripe:EUR"], balances["assets:stripe:USD"]), (("119.00", "0.00"), ("0.00", "7.00"))
+        )
         self.assertIn("topup  7.00 USD  not booked", self.say("stripe-transactions", "--unbooked"))
 
     def test_the_books_do_not_agree_while_stripe_cannot_be_read(self):
@@ -110,7 +115,10 @@ class ReadBack(StripeCase):
         for index, order in enumerate(itertools.permutations(range(4))):
             self.issue(line(100), id=f"a{index}", issue_date=day(-20))
             intent = stripe.intent(f"a{index}", 11900, ago(12))
-            transactions = [stripe.transaction("adjustment", -300, ago(5)), stripe.transaction("adjustment", 300, ago(3))]
+            transactions = [
+                stripe.transaction("adjustment", -300, ago(5)),
+                stripe.transaction("adjustment", 300, ago(3)),
+            ]
             dispute = {"id": "dp_1", "amount": 300, "currency": "eur", "status": "won", "payment_intent": intent["id"]}
             events = [
                 stripe.succeed(intent, ago(10)),

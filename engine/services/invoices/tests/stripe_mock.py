@@ -33,7 +33,9 @@ class Stripe(http.server.ThreadingHTTPServer):
         return self.add("events", "evt", created, type=kind, data={"object": json.loads(json.dumps(item))})
 
     def transaction(self, kind, amount, created, fee=0, currency="eur", **fields):
-        return self.add("balance_transactions", "txn", created, type=kind, amount=amount, fee=fee, currency=currency, **fields)
+        return self.add(
+            "balance_transactions", "txn", created, type=kind, amount=amount, fee=fee, currency=currency, **fields
+        )
 
     def payout(self, amount, created, **fields):
         payout = self.add("payouts", "po", created, status="in_transit", arrival_date=created + 2 * 86400)
@@ -42,7 +44,9 @@ class Stripe(http.server.ThreadingHTTPServer):
 
     def intent(self, invoice, amount, created, **fields):
         fields = {"currency": "eur", "status": "requires_confirmation", **fields}
-        return self.add("payment_intents", "pi", created, amount=amount, metadata={"holdfast_invoice": invoice}, **fields)
+        return self.add(
+            "payment_intents", "pi", created, amount=amount, metadata={"holdfast_invoice": invoice}, **fields
+        )
 
     def succeed(self, intent, created):
         transaction = self.transaction("charge", intent["amount"], created, fee=200)
@@ -53,7 +57,9 @@ class Stripe(http.server.ThreadingHTTPServer):
     def refund(self, intent, amount, created):
         transaction = self.transaction("refund", -amount, created)["id"]
         refund = {"id": f"re_{transaction}", "created": created, "balance_transaction": transaction}
-        return self.emit("refund.created", {**refund, "amount": amount, "currency": "eur", "payment_intent": intent["id"]}, created)
+        return self.emit(
+            "refund.created", {**refund, "amount": amount, "currency": "eur", "payment_intent": intent["id"]}, created
+        )
 
     def charged(self):
         return [one["amount"] for one in self.lists["payment_intents"] if one["status"] in ("succeeded", "processing")]
@@ -68,7 +74,9 @@ class Stripe(http.server.ThreadingHTTPServer):
 
     def post(self, path, form):
         if len(path) == 1:
-            return 200, self.intent(form["metadata[holdfast_invoice]"], int(form["amount"]), ago(0), method=form["payment_method"])
+            return 200, self.intent(
+                form["metadata[holdfast_invoice]"], int(form["amount"]), ago(0), method=form["payment_method"]
+            )
         intent = self.get(path[:2], {})[1]
         if intent["status"] != "requires_confirmation":
             return 400, {"error": {"message": "unexpected state"}}
@@ -92,7 +100,13 @@ class Handler(http.server.BaseHTTPRequestHandler):
         url = urllib.parse.urlsplit(self.path)
         self.server.requests.append(self.path)
         broken = [(status, {"error": {}}) for text, status in list(self.server.broken.items()) if text in self.path]
-        self.respond(*(broken[0] if broken else self.server.get(url.path.split("/")[2:], dict(urllib.parse.parse_qsl(url.query)))))
+        self.respond(
+            *(
+                broken[0]
+                if broken
+                else self.server.get(url.path.split("/")[2:], dict(urllib.parse.parse_qsl(url.query)))
+            )
+        )
 
     def do_POST(self):
         form = dict(urllib.parse.parse_qsl(self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()))

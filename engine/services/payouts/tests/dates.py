@@ -17,8 +17,16 @@ class Dates(Case):
         """The balances of an account at the end of each of the days, which are relative to today."""
         self.balances()
         self.engine("bank", "reconcile")
-        reports = [json.loads(self.engine("ledger", "trial-balance", "--ledger", ledger, "--date", day(offset), "--json").stdout) for offset in days]
-        return [sum(int(row["debit"]) - int(row["credit"]) for row in report["accounts"] if row["account"] == account) for report in reports]
+        reports = [
+            json.loads(
+                self.engine("ledger", "trial-balance", "--ledger", ledger, "--date", day(offset), "--json").stdout
+            )
+            for offset in days
+        ]
+        return [
+            sum(int(row["debit"]) - int(row["credit"]) for row in report["accounts"] if row["account"] == account)
+            for report in reports
+        ]
 
     def journal(self):
         self.balances()
@@ -44,7 +52,17 @@ class Dates(Case):
         self.ask("PATCH", "/rails/sepa", {"fee": "0.50"})
         self.engine("ledger", "open", "liabilities:seller", "--ledger", "978", "--rule", "no-overdraft")
         self.engine("ledger", "open", "assets:sales", "--ledger", "978")
-        self.engine("ledger", "book", "sale", "--debit", "assets:sales=1050", "--credit", "liabilities:seller=1050", "--date", day(-9))
+        self.engine(
+            "ledger",
+            "book",
+            "sale",
+            "--debit",
+            "assets:sales=1050",
+            "--credit",
+            "liabilities:seller=1050",
+            "--date",
+            day(-9),
+        )
         self.send_one(source="liabilities:seller")
         self.hear(status("A-A1", "ACSC"))
         self.assertEqual(self.history(TRANSIT, [-1, 0]), [0, -1000])
@@ -59,7 +77,10 @@ class Dates(Case):
     def test_a_return_has_the_date_of_its_own_line(self):
         self.open_bank()
         self.send_one()
-        body = '<TxInf><OrgnlEndToEndId>A-A1</OrgnlEndToEndId><RtrdIntrBkSttlmAmt Ccy="EUR">10.00</RtrdIntrBkSttlmAmt></TxInf>'
+        body = (
+            "<TxInf><OrgnlEndToEndId>A-A1</OrgnlEndToEndId>"
+            '<RtrdIntrBkSttlmAmt Ccy="EUR">10.00</RtrdIntrBkSttlmAmt></TxInf>'
+        )
         self.hear(document("pacs.004.001.09", "PmtRtr", body).replace(b"</MsgId>", b"</MsgId><NbOfTxs>1</NbOfTxs>"))
         self.hear(statement(5000, (-1000, "A-A1", ""), day=-5))
         self.hear(statement(4000, (1000, "A-A1", "RETURN"), day=-2))

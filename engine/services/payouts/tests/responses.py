@@ -25,7 +25,10 @@ class Rejections(Case):
         self.send()
         file = f"<OrgnlMsgId>{self.ask('GET', '/files')['items'][0]['id']}</OrgnlMsgId>"
         batch = "<OrgnlPmtInfAndSts>{}</OrgnlPmtInfAndSts>".format
-        transaction = lambda body: batch(f"<TxInfAndSts>{body}</TxInfAndSts>")
+
+        def transaction(body):
+            return batch(f"<TxInfAndSts>{body}</TxInfAndSts>")
+
         responses = [
             report(f"<GrpSts>RJCT</GrpSts>{REASON}"),
             report(f"<GrpSts>RJCT</GrpSts>{REASON}").replace(b">M<", b">N<"),
@@ -48,7 +51,15 @@ class Rejections(Case):
                 self.ask("POST", "/inbox?name=answer.xml", response)
                 self.assertEqual(self.findings(), [])
 
-        self.hear(report("", transaction("<TxSts>RJCT</TxSts>") + "".join(transaction(f"<OrgnlEndToEndId>X{n}-A1</OrgnlEndToEndId><TxSts>RJCT</TxSts>") for n in range(29))))
+        self.hear(
+            report(
+                "",
+                transaction("<TxSts>RJCT</TxSts>")
+                + "".join(
+                    transaction(f"<OrgnlEndToEndId>X{n}-A1</OrgnlEndToEndId><TxSts>RJCT</TxSts>") for n in range(29)
+                ),
+            )
+        )
         self.assertEqual(len(self.findings()), 30)
 
         self.hear(status("B-A1", "RJCT").replace(b"OrgnlEndToEndId", b"OrgnlTxId"))
@@ -58,15 +69,20 @@ class Rejections(Case):
 class Ach(Case):
     def send_two(self, name="", cents=(10000, 20000)):
         """Sends a file with two payouts, and returns its records."""
-        for id, amount in zip("ab", cents):
+        for id, amount in zip("ab", cents, strict=False):
             self.ask("POST", "", {"id": name + id, "amount": f"{amount / 100:.2f}", **IN_AMERICA})
         (file,) = self.send()
         return file.decode().splitlines()
 
     def test_a_record_marked_as_rejected_fails_its_payouts(self):
         self.open_bank(account=DOLLARS, rails=("ach",))
-        first = lambda change: lambda records: [*records[:2], change(marked(records[2])), *records[3:]]
-        each = lambda kinds: lambda records: [marked(record) if record[0] in kinds else record for record in records]
+
+        def first(change):
+            return lambda records: [*records[:2], change(marked(records[2])), *records[3:]]
+
+        def each(kinds):
+            return lambda records: [marked(record) if record[0] in kinds else record for record in records]
+
         one, both = ["failed", "sent"], ["failed", "failed"]
         variants = {
             "entry": (first(lambda record: record), one),
@@ -94,15 +110,19 @@ class Ach(Case):
         amount, account = f"{cents / 100:.2f}", DOLLARS["account_number"]
         comma, iso_date = amount.replace(".", ","), f"20{date[:2]}-{date[2:4]}-{date[4:]}"
         content = {
-            "bai": f"01,1,1,{date},0600,1,,,2/\n02,1,1,1,{date},,USD,2/\n03,{account},USD/\n16,466,{cents},,R{cents},,{text}\n49,{cents},3/\n98,{cents},1,5/\n99,{cents},1,7/\n",
-            "sta": f":20:S\n:25:{account}\n:28C:{cents}/1\n:60F:C{date}USD{comma}\n:61:{date}D{comma}NTRFNONREF//R{cents}\n:86:{text}\n:62F:C{date}USD0,00\n-\n",
-            "ofx": f"OFXHEADER:100\n\n<OFX><BANKMSGSRSV1><STMTTRNRS><STMTRS><CURDEF>USD<BANKACCTFROM><ACCTID>{account}</BANKACCTFROM><BANKTRANLIST>"
+            "bai": f"01,1,1,{date},0600,1,,,2/\n02,1,1,1,{date},,USD,2/\n03,{account},USD/\n"
+            f"16,466,{cents},,R{cents},,{text}\n49,{cents},3/\n98,{cents},1,5/\n99,{cents},1,7/\n",
+            "sta": f":20:S\n:25:{account}\n:28C:{cents}/1\n:60F:C{date}USD{comma}\n"
+            f":61:{date}D{comma}NTRFNONREF//R{cents}\n:86:{text}\n:62F:C{date}USD0,00\n-\n",
+            "ofx": f"OFXHEADER:100\n\n<OFX><BANKMSGSRSV1><STMTTRNRS><STMTRS><CURDEF>USD"
+            f"<BANKACCTFROM><ACCTID>{account}</BANKACCTFROM><BANKTRANLIST>"
             f"<STMTTRN><TRNTYPE>DEBIT<DTPOSTED>20{date}<TRNAMT>-{amount}<FITID>R{cents}<NAME>{text}</STMTTRN></BANKTRANLIST></STMTRS></STMTTRNRS></BANKMSGSRSV1></OFX>",
             "csv": f"Date,Description,Amount,Currency\n{iso_date},{text},-{amount},USD\n",
             "xml": document(
                 "camt.053.001.08",
                 "BkToCstmrStmt",
-                f'<Stmt><Id>{cents}</Id><Acct><Id><Othr><Id>{account}</Id></Othr></Id></Acct><Ntry><Amt Ccy="USD">{amount}</Amt><CdtDbtInd>DBIT</CdtDbtInd>'
+                f"<Stmt><Id>{cents}</Id><Acct><Id><Othr><Id>{account}</Id></Othr></Id></Acct>"
+                f'<Ntry><Amt Ccy="USD">{amount}</Amt><CdtDbtInd>DBIT</CdtDbtInd>'
                 f"<BookgDt><Dt>{iso_date}</Dt></BookgDt><NtryDtls><TxDtls><RltdPties><Cdtr><Nm>{text}</Nm></Cdtr></RltdPties></TxDtls></NtryDtls></Ntry></Stmt>",
             ).decode(),
         }[format]
@@ -144,7 +164,9 @@ class Orders(Case):
         for reference in [None, "Invoice 7", "RF18539007547034", "0" * 25 + "12"]:
             error = self.ask("POST", "", {"amount": "10", "recipient": "swiss", "reference": reference}, 400)
             self.assertIn("QR-IBAN", error["detail"])
-        self.assertIn("QR-IBAN", self.ask("POST", "/lists", b"Recipient,Amount,Reference\nswiss,10.00,Invoice 7\n", 400)["detail"])
+        self.assertIn(
+            "QR-IBAN", self.ask("POST", "/lists", b"Recipient,Amount,Reference\nswiss,10.00,Invoice 7\n", 400)["detail"]
+        )
         self.ask("POST", "", {"amount": "10", "recipient": "swiss", "reference": QR_REFERENCE})
         self.assertIn(b"<Prtry>QRR</Prtry>", self.send()[0])
 
@@ -156,15 +178,33 @@ class Orders(Case):
 
     def test_addresses_are_structured_in_both_versions(self):
         self.open_bank(rails=("sepa", "sepa-instant"))
-        addresses = [{"town": "London"}, {"town": "London", "street": "1 High St", "postcode": "N1 1AA"}, {"town": "Ynys Môn", "region": "Wales"}]
+        addresses = [
+            {"town": "London"},
+            {"town": "London", "street": "1 High St", "postcode": "N1 1AA"},
+            {"town": "Ynys Môn", "region": "Wales"},
+        ]
         for version in [3, 9]:
             for rail in ["sepa", "sepa-instant"]:
                 self.ask("PATCH", f"/rails/{rail}", {"pain_version": version})
                 for number, address in enumerate(addresses):
-                    self.pay(f"{version}{rail}{number}", "10", rail=rail, iban="GB29NWBK60161331926819", country="GB", **address)
+                    self.pay(
+                        f"{version}{rail}{number}",
+                        "10",
+                        rail=rail,
+                        iban="GB29NWBK60161331926819",
+                        country="GB",
+                        **address,
+                    )
             text = b"".join(self.send()).decode()
             self.assertNotIn("AdrLine", text)
-            self.assertEqual(len(re.findall("<TwnNm>(London|Ynys Mon)</TwnNm>(<CtrySubDvsn>Wales</CtrySubDvsn>)?<Ctry>GB</Ctry>", text)), 6)
+            self.assertEqual(
+                len(
+                    re.findall(
+                        "<TwnNm>(London|Ynys Mon)</TwnNm>(<CtrySubDvsn>Wales</CtrySubDvsn>)?<Ctry>GB</Ctry>", text
+                    )
+                ),
+                6,
+            )
 
     def test_a_bill_is_recognised_by_its_number(self):
         self.open_bank()

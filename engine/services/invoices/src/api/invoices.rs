@@ -37,11 +37,11 @@ pub(super) async fn change(
 
 /// Responds with the invoice that a command created or changed.
 pub(super) async fn respond(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     outcome: Outcome,
     is_replayed: bool,
 ) -> Result<Answer<Invoice>, Problem> {
-    let invoice = read_back(asked.backend, move |tables| {
+    let invoice = read_back(context.backend, move |tables| {
         whole(
             tables,
             store::at(tables, outcome.place)?

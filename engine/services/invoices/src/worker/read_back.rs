@@ -60,7 +60,7 @@ struct ReadBack {
     host: Host,
     tables: TablesHandle,
     stripe: Stripe,
-    /// The monotonic time of the next page that nobody has requested, in nanoseconds.
+    /// The monotonic time of the next page that has not been requested, in nanoseconds.
     due_at: u64,
 }
 

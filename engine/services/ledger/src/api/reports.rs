@@ -41,18 +41,18 @@ pub(super) struct Books {
 /// Reads a ledger's accounts as of the end of a day, by accounting date. Includes closing entries only if
 /// `with_endings` is true.
 pub(super) async fn books(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     ledger: Option<u32>,
     until: Option<u32>,
     with_endings: bool,
 ) -> Result<Books, Problem> {
-    let accounts = accounts_on(asked, ledger.unwrap_or(0), until, with_endings).await?;
+    let accounts = accounts_on(context, ledger.unwrap_or(0), until, with_endings).await?;
     let ledgers: BTreeSet<u32> = accounts.iter().map(|one| one.ledger).collect();
     if ledger.is_none() && ledgers.len() > 1 {
         let why = format!("`ledger` is required because there are several: {ledgers:?}");
         return Err(Problem::bad_request(why));
     }
-    let metadata = tables(asked, Consistency::Linearizable, move |reader| {
+    let metadata = tables(context, Consistency::Linearizable, move |reader| {
         Ok((chart(reader, usize::MAX >> 1)?, closed_until(reader)?))
     });
     let (names, closed_until) = metadata.await?;
@@ -179,11 +179,11 @@ operations! {
 }
 
 async fn trial_balance(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: ReportRequest,
 ) -> HandlerResult<WithCurrency<TrialBalanceReply>> {
     let until = day("date", request.date.as_deref())?;
-    let books = books(&asked, request.ledger, until, true).await?;
+    let books = books(&context, request.ledger, until, true).await?;
     Ok(Answer::from(trial_balance_of(&books)))
 }
 
@@ -313,11 +313,11 @@ pub struct BalanceSheetReply {
 }
 
 async fn balance_sheet(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: ReportRequest,
 ) -> HandlerResult<WithCurrency<BalanceSheetReply>> {
     let until = day("date", request.date.as_deref())?;
-    let books = books(&asked, request.ledger, until, true).await?;
+    let books = books(&context, request.ledger, until, true).await?;
     Ok(Answer::from(balance_sheet_of(&books)))
 }
 
@@ -393,13 +393,13 @@ pub(super) fn income_period(
 }
 
 async fn income(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: IncomeRequest,
 ) -> HandlerResult<WithCurrency<IncomeReply>> {
     let (before, until) = income_period(&request)?;
-    let mut period = books(&asked, request.ledger, until, false).await?;
+    let mut period = books(&context, request.ledger, until, false).await?;
     if before.is_some() {
-        let before = books(&asked, request.ledger, before, false).await?.lines;
+        let before = books(&context, request.ledger, before, false).await?.lines;
         let before = before.into_iter().map(|line| (line.id, line));
         let before: BTreeMap<u128, Line> = before.collect();
         for line in &mut period.lines {

@@ -28,21 +28,21 @@ pub(super) fn whole_tax(document: &Document, tax: &Tax) -> Tax {
 pub(super) fn position(
     original: &Document,
     path: &str,
-    asked: &CreditLine,
+    request: &CreditLine,
 ) -> Applied<Option<usize>> {
     let lines = &original.lines;
-    if let Some(place) = asked.line {
+    if let Some(place) = request.line {
         let index = (place as usize).checked_sub(1);
         return index
             .filter(|index| *index < lines.len())
             .map(Some)
             .ok_or_else(|| invalid(format!("`{path}line` must be from 1 to {}", lines.len())));
     }
-    let name = said(&asked.name).map(|name| name.to_lowercase());
+    let name = said(&request.name).map(|name| name.to_lowercase());
     let mut found = lines
         .iter()
         .enumerate()
-        .filter(|(_, line)| match &asked.product {
+        .filter(|(_, line)| match &request.product {
             Some(product) => line.product.as_ref() == Some(product),
             None => Some(line.name.to_lowercase()) == name,
         });
@@ -50,7 +50,7 @@ pub(super) fn position(
         (Some(_), Some(_)) => Err(invalid(format!(
             "`{path}line` is required: several lines of the invoice match"
         ))),
-        (None, _) if asked.product.is_some() => {
+        (None, _) if request.product.is_some() => {
             Err(invalid(format!("`{path}product` is not on the invoice")))
         }
         (one, _) => Ok(one.map(|(index, _)| index)),
@@ -108,25 +108,25 @@ impl ApplyContext<'_, '_> {
         &self,
         original: &Document,
         at: usize,
-        asked: &CreditLine,
+        request: &CreditLine,
     ) -> Applied<Item> {
         let path = format!("lines[{at}].");
-        let Some(index) = position(original, &path, asked)? else {
-            return self.other_item(original, &path, asked);
+        let Some(index) = position(original, &path, request)? else {
+            return self.other_item(original, &path, request);
         };
         let line = &original.lines[index];
-        let quantity = asked.quantity.unwrap_or(if asked.price.is_some() {
+        let quantity = request.quantity.unwrap_or(if request.price.is_some() {
             Number::ONE
         } else {
             line.quantity
         });
-        if asked.price.is_none() && quantity.0.abs() > line.quantity.0.abs() {
+        if request.price.is_none() && quantity.0.abs() > line.quantity.0.abs() {
             return Err(invalid(format!(
                 "`{path}quantity` exceeds the invoiced quantity of {}",
                 line.quantity
             )));
         }
-        let reductions = if asked.price.is_some() {
+        let reductions = if request.price.is_some() {
             Some(Vec::new())
         } else {
             shares(original, line, quantity)
@@ -139,7 +139,7 @@ impl ApplyContext<'_, '_> {
             })?,
             line: Line {
                 quantity,
-                price: asked
+                price: request
                     .price
                     .unwrap_or(line.gross.map_or(line.price, |gross| gross.price)),
                 tax: whole_tax(original, &line.tax),
@@ -149,8 +149,8 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Builds a line that is not on the invoice, such as an allowance for a delay.
-    fn other_item(&self, original: &Document, path: &str, asked: &CreditLine) -> Applied<Item> {
-        let (Some(name), Some(price)) = (said(&asked.name), asked.price) else {
+    fn other_item(&self, original: &Document, path: &str, request: &CreditLine) -> Applied<Item> {
+        let (Some(name), Some(price)) = (said(&request.name), request.price) else {
             return Err(invalid(format!(
                 "`{path}line` must identify a line of the invoice. Any other item needs a `name` and a `price`"
             )));
@@ -159,7 +159,7 @@ impl ApplyContext<'_, '_> {
             .delivery_date
             .or(original.period.map(|period| period.end))
             .unwrap_or(original.issue_date);
-        let tax = match (&asked.tax, &original.taxes[..]) {
+        let tax = match (&request.tax, &original.taxes[..]) {
             (Some(rate), _) => whole_tax(
                 original,
                 &self.tax(rate, &format!("{path}tax"), day, original.language)?,
@@ -171,7 +171,7 @@ impl ApplyContext<'_, '_> {
                 )));
             }
         };
-        let (quantity, unit) = (asked.quantity.unwrap_or(Number::ONE), PIECES.to_owned());
+        let (quantity, unit) = (request.quantity.unwrap_or(Number::ONE), PIECES.to_owned());
         Ok(Item {
             line: Line {
                 name,

@@ -295,7 +295,7 @@ impl ApplyContext<'_, '_> {
         parts
     }
 
-    /// Returns the day on which Stripe took a payment, or today if no event has told it.
+    /// Returns the day on which Stripe took a payment, or today if no event has reported it.
     pub(super) fn received_on(&self, payment: &Tracked) -> Date {
         let time = payment
             .dates
