@@ -156,7 +156,7 @@ impl Bookkeeper {
         }
     }
 
-    /// Checks all balances today and at the end of the month, and the bank's on every day.
+    /// Checks all balances today and at the end of the month.
     pub(super) async fn check_books(&mut self) -> Check {
         let today = *self.days.end();
         for day in BTreeSet::from([today.min(self.month.last_day), today]) {
@@ -164,21 +164,29 @@ impl Bookkeeper {
                 self.await_balances(currency, day).await?;
             }
         }
+        self.check_filed().await
+    }
 
+    /// Waits until the ledger has the balance that the bank has reported for each day.
+    pub(super) async fn check_bank(&mut self) -> Check {
         // The books start with the account's first line.
+        let today = *self.days.end();
         let first = self.account.0.first().map_or(today, |first| first.day);
         let journal = self.journal();
-        for day in first..today {
-            let booked = balance(&self.get(&trial_balance(EUR, day)).await?, BANK);
+        for day in first..=today {
             let expected = journal.balances(EUR, day).remove(BANK);
-            ensure(booked == expected, "ledger-equals-bank", || {
-                let day = date(day);
-                format!(
-                    "on {day} the bank has reported {expected:?} cents, and the ledger has {booked:?}"
-                )
-            })?;
+            let mut backoff = Backoff::default();
+            loop {
+                let booked = balance(&self.get(&trial_balance(EUR, day)).await?, BANK);
+                if booked == expected {
+                    break;
+                }
+                let goal = || format!("on {}: {expected:?} cents, not {booked:?}", date(day));
+                let waited = backoff.wait(&self.world, goal).await;
+                waited.map_err(|Violation(_, message)| Violation("ledger-equals-bank", message))?;
+            }
         }
-        self.check_filed().await
+        Ok(())
     }
 
     /// Checks that no report of the closed month has changed.

@@ -530,6 +530,7 @@ impl Bookkeeper {
         self.api.drain().await?;
         self.resolve_payments().await?;
         self.review().await?;
+        self.check_bank().await?;
         self.assign_lines().await?;
 
         self.check_books().await?;
