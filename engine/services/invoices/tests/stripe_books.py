@@ -73,6 +73,13 @@ class ReadBack(StripeCase):
         self.assertEqual((balances["assets:stripe:EUR"], balances["assets:stripe:USD"]), (("119.00", "0.00"), ("0.00", "7.00")))
         self.assertIn("topup  7.00 USD  not booked", self.say("stripe-transactions", "--unbooked"))
 
+    def test_the_books_do_not_agree_while_stripe_cannot_be_read(self):
+        self.issue(line(100), id="a")
+        self.reconcile()
+        self.stripe.broken["balance_transactions"] = 500
+        self.assertEqual(self.reconcile(code=1)["assets:stripe:EUR"], ("0.00", "0.00"))
+        self.assertIn("cannot be compared", self.engine("ledger", "close-period", day(-1), code=1).stderr)
+
     def test_nothing_before_the_start_date_is_booked(self):
         self.issue(line(100), id="a", issue_date=day(-3))
         self.stripe.payout(100, ago(4))
