@@ -295,7 +295,16 @@ impl Bookkeeper {
             request["force"] = json!(true);
         }
 
-        let reply = self.write(Method::PUT, &path, request).await?;
+        // The books also stay open while Stripe's API fails, which ends with the faults.
+        let mut backoff = Backoff::default();
+        let reply = loop {
+            match self.write(Method::PUT, &path, request.clone()).await {
+                Err(Violation(_, reason)) if reason.contains("could not all be read") => {
+                    backoff.wait(&self.world, || reason).await?;
+                }
+                reply => break reply?,
+            }
+        };
         ensure(
             items(&reply["warnings"]).is_empty() != is_unfinished,
             "closed-period",
