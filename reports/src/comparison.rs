@@ -14,11 +14,11 @@ pub(crate) enum Words {
 
 impl Words {
     /// The groups in the order of the tables.
-    pub(crate) const EACH: [Words; 3] = [Words::All, Words::Rare, Words::Common];
+    pub(crate) const ALL: [Words; 3] = [Words::All, Words::Rare, Words::Common];
 
     /// Aggregates a strategy's outcomes over the searches in this group.
-    pub(crate) fn figures(self, comparison: &Comparison, way: &Way) -> Figures {
-        comparison.figures(way, |copies| match self {
+    pub(crate) fn figures(self, comparison: &Comparison, strategy: &Way) -> Figures {
+        comparison.figures(strategy, |copies| match self {
             Words::All => true,
             Words::Rare => copies < comparison.wanted,
             Words::Common => copies >= comparison.wanted,
@@ -28,16 +28,18 @@ impl Words {
     /// Returns the statistics of flooding, which is the first strategy.
     pub(crate) fn flooded(self, comparison: &Comparison) -> Figures {
         let flooding = comparison.ways.first();
-        flooding.map_or_else(Figures::default, |way| self.figures(comparison, way))
+        flooding.map_or_else(Figures::default, |strategy| {
+            self.figures(comparison, strategy)
+        })
     }
 
     /// Returns the group's name with its number of searches.
     pub(crate) fn title(self, comparison: &Comparison) -> String {
-        let wanted = comparison.wanted;
+        let target = comparison.wanted;
         let name = match self {
             Words::All => "All words".to_owned(),
-            Words::Rare => format!("Rare words, fewer than {wanted} copies"),
-            Words::Common => format!("Common words, {wanted} copies or more"),
+            Words::Rare => format!("Rare words, fewer than {target} copies"),
+            Words::Common => format!("Common words, {target} copies or more"),
         };
         match self.flooded(comparison).questions {
             1 => format!("{name} (1 question)"),
@@ -115,8 +117,11 @@ pub(crate) const COLUMNS: [&str; 8] = [
 ];
 
 /// Returns a strategy's cells for [`COLUMNS`].
-pub(crate) fn cells(comparison: &Comparison, way: &Way, words: Words) -> [String; 8] {
-    let (figures, flooded) = (words.figures(comparison, way), words.flooded(comparison));
+pub(crate) fn cells(comparison: &Comparison, strategy: &Way, words: Words) -> [String; 8] {
+    let (figures, flooded) = (
+        words.figures(comparison, strategy),
+        words.flooded(comparison),
+    );
     let share = (flooded.messages > 0.0).then(|| figures.messages / flooded.messages * 100.0);
     let queries = (figures.questions > 0).then_some(figures.queries);
     [
@@ -142,15 +147,15 @@ fn bin(copies: u32) -> u32 {
 }
 
 /// Returns, for each bin of searches, the geometric mean of their copies and the strategy's mean message count.
-pub(crate) fn messages_by_copies(comparison: &Comparison, way: &Way) -> Vec<(f64, f64)> {
+pub(crate) fn messages_by_copies(comparison: &Comparison, strategy: &Way) -> Vec<(f64, f64)> {
     let mut bins: BTreeMap<u32, Vec<f64>> = BTreeMap::new();
-    for (copies, _) in answered(comparison, way) {
+    for (copies, _) in first_result_times(comparison, strategy) {
         let logarithm = f64::from(copies.max(1)).ln();
         bins.entry(bin(copies)).or_default().push(logarithm);
     }
     let point = |(edge, logarithms): (&u32, &Vec<f64>)| {
         let middle = logarithms.iter().sum::<f64>() / logarithms.len() as f64;
-        let figures = comparison.figures(way, |copies| bin(copies) == *edge);
+        let figures = comparison.figures(strategy, |copies| bin(copies) == *edge);
         (middle.exp(), figures.messages)
     };
     bins.iter().map(point).collect()
@@ -158,9 +163,11 @@ pub(crate) fn messages_by_copies(comparison: &Comparison, way: &Way) -> Vec<(f64
 
 /// Returns the cumulative percentage of searches with a result, by time in seconds. The total includes searches without
 /// a result.
-pub(crate) fn first_results(comparison: &Comparison, way: &Way) -> Vec<(f64, f64)> {
-    let questions = answered(comparison, way).count() as f64;
-    let mut times: Vec<u32> = answered(comparison, way).filter_map(|(_, ms)| ms).collect();
+pub(crate) fn first_results(comparison: &Comparison, strategy: &Way) -> Vec<(f64, f64)> {
+    let questions = first_result_times(comparison, strategy).count() as f64;
+    let mut times: Vec<u32> = first_result_times(comparison, strategy)
+        .filter_map(|(_, ms)| ms)
+        .collect();
     times.sort_unstable();
     let mut done = 0.0;
     let steps = times.chunk_by(|a, b| a == b).map(|same| {
@@ -171,14 +178,22 @@ pub(crate) fn first_results(comparison: &Comparison, way: &Way) -> Vec<(f64, f64
 }
 
 /// Returns the copies and the strategy's time to the first result, for each search for which flooding finds a result.
-fn answered<'a>(
+fn first_result_times<'a>(
     comparison: &'a Comparison,
-    way: &'a Way,
+    strategy: &'a Way,
 ) -> impl Iterator<Item = (u32, Option<u32>)> + 'a {
-    let flooded = comparison.ways.iter().take(1).flat_map(|way| &way.answers);
-    let all = comparison.matches.iter().zip(&way.answers).zip(flooded);
+    let flooded = comparison
+        .ways
+        .iter()
+        .take(1)
+        .flat_map(|strategy| &strategy.answers);
+    let all = comparison
+        .matches
+        .iter()
+        .zip(&strategy.answers)
+        .zip(flooded);
     all.filter(|(_, flooded)| flooded.results > 0)
-        .map(|((copies, answer), _)| (*copies, answer.first_ms))
+        .map(|((copies, outcome), _)| (*copies, outcome.first_ms))
 }
 
 /// Formats the comparison for a terminal: a table for each group of searches, and one for maintenance traffic.
@@ -193,19 +208,19 @@ pub fn text(comparison: &Comparison) -> String {
     );
     let mut header = vec![("way", Align::Left)];
     header.extend(COLUMNS.map(|name| (name, Align::Right)));
-    for words in Words::EACH {
+    for words in Words::ALL {
         let mut table = Table::new(&header);
-        for way in &comparison.ways {
-            let mut row = vec![way.name.clone()];
-            row.extend(cells(comparison, way, words));
+        for strategy in &comparison.ways {
+            let mut row = vec![strategy.name.clone()];
+            row.extend(cells(comparison, strategy, words));
             table.row(row);
         }
         out += &format!("\n{}\n{table}", words.title(comparison));
     }
     let unit = "messages per node and hour";
     let mut maintenance = Table::new(&[("way", Align::Left), (unit, Align::Right)]);
-    for way in &comparison.ways {
-        maintenance.row(vec![way.name.clone(), count(way.upkeep)]);
+    for strategy in &comparison.ways {
+        maintenance.row(vec![strategy.name.clone(), count(strategy.upkeep)]);
     }
     format!(
         "{out}\nMaintenance traffic\n{maintenance}\nTimes are medians; the other figures are means. A search is satisfied \
@@ -217,12 +232,12 @@ pub fn text(comparison: &Comparison) -> String {
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
-    use holdfast_record::comparison::Answer;
+    use holdfast_record::comparison::SearchOutcome;
 
     /// Returns two strategies and five searches. Flooding misses the second search, and the other strategy misses the
     /// first.
     pub(crate) fn example() -> Comparison {
-        let answer = |(queries, results, ms): (u32, u32, u32)| Answer {
+        let outcome = |(queries, results, ms): (u32, u32, u32)| SearchOutcome {
             queries,
             replies: results,
             results,
@@ -230,9 +245,9 @@ pub(crate) mod tests {
             first_ms: (results > 0).then_some(ms),
             enough_ms: (results > 0).then_some(2 * ms),
         };
-        let way = |name: &str, answers: [(u32, u32, u32); 5]| Way {
+        let strategy = |name: &str, outcomes: [(u32, u32, u32); 5]| Way {
             name: name.into(),
-            answers: answers.map(answer).into(),
+            answers: outcomes.map(outcome).into(),
             ..Way::default()
         };
         let flooding = [
@@ -252,7 +267,7 @@ pub(crate) mod tests {
         Comparison {
             wanted: 50,
             matches: vec![1, 3, 50, 200, 450],
-            ways: vec![way("flooding", flooding), way("thrifty", thrifty)],
+            ways: vec![strategy("flooding", flooding), strategy("thrifty", thrifty)],
             ..Comparison::default()
         }
     }
@@ -275,7 +290,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn bins_hold_the_means_of_answered_questions() {
+    fn bins_hold_the_means_of_successful_searches() {
         assert_eq!(
             [1, 2, 4, 5, 49, 50, 19_999].map(bin),
             [1, 2, 2, 5, 20, 50, 10_000]

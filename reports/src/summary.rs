@@ -93,13 +93,13 @@ impl Summary {
 
 /// Aggregates records of any scenarios and lanes, in any order. A duplicate seed is counted twice.
 pub fn aggregate(records: &[SeedRecord]) -> Result<Summary, ReportError> {
-    let mut places: BTreeMap<(&str, Lane), Vec<&SeedRecord>> = BTreeMap::new();
+    let mut groups: BTreeMap<(&str, Lane), Vec<&SeedRecord>> = BTreeMap::new();
     for record in records {
-        let place = places.entry((&record.scenario, record.lane));
-        place.or_default().push(record);
+        let group = groups.entry((&record.scenario, record.lane));
+        group.or_default().push(record);
     }
     let mut summary = Summary::default();
-    for ((scenario, lane), records) in places {
+    for ((scenario, lane), records) in groups {
         summary.lanes.push(lane_summary(scenario, lane, &records));
         summary.marks.extend(marks(scenario, lane, &records));
         summary.failures.extend(failures(scenario, lane, &records));

@@ -127,19 +127,19 @@ pub fn wrapped(label: &str, items: &[String], width: usize) -> String {
     let mut column = indent;
     for (i, item) in items.iter().enumerate() {
         let last = i + 1 == items.len();
-        let piece = if last {
+        let part = if last {
             item.clone()
         } else {
             format!("{item}, ")
         };
-        let length = piece.chars().count();
-        if column > indent && column + piece.trim_end().chars().count() > width {
+        let length = part.chars().count();
+        if column > indent && column + part.trim_end().chars().count() > width {
             out.truncate(out.trim_end().len());
             out.push('\n');
             out.push_str(&" ".repeat(indent));
             column = indent;
         }
-        out.push_str(&piece);
+        out.push_str(&part);
         column += length;
     }
     out.push('\n');

@@ -78,7 +78,11 @@ pub fn write_requests(sweep: &Sweep, path: &Path) -> Result<(), ReportError> {
 /// The file cannot be read.
 pub fn aggregate(sweep: &Sweep, path: &Path) -> Result<Vec<Series>, ReportError> {
     let mut requests = read_parquet(path)?;
-    let longest = sweep.variants.iter().map(|it| it.duration_ns).max();
+    let longest = sweep
+        .variants
+        .iter()
+        .map(|variant| variant.duration_ns)
+        .max();
     let interval_ns = longest.unwrap_or(0).div_ceil(INTERVALS).max(1);
     let intervals = requests.column(AT)?.u64()? / interval_ns;
     requests.with_column(intervals.with_name(INTERVAL.into()).into_column())?;
@@ -207,7 +211,7 @@ mod tests {
         let down = series[0]
             .over_time
             .iter()
-            .filter(|(_, it)| it.availability == 0.0);
+            .filter(|(_, statistics)| statistics.availability == 0.0);
         assert_eq!(
             Vec::from_iter(down.map(|(at, _)| *at)),
             Vec::from_iter((0..8).map(|n| 4.125 + 0.25 * f64::from(n)))

@@ -6,12 +6,13 @@ use holdfast_harness::{cluster, events::EventMenu};
 use holdfast_node::config::EngineConfig;
 use holdfast_runtime::{Hooks, NodeConfig};
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
     plan::{Event, Plan},
 };
 use std::time::Duration;
 
+pub use crate::compat::custom_aliases::*;
 pub use holdfast_harness::cluster::{SCRUB_INTERVAL, endpoints, name, operate, settle};
 
 const EVENTS: EventMenu = EventMenu::cluster(&[]).without_restore();
@@ -68,8 +69,8 @@ pub const WORKLOADS: &[Workload] = &[
         "etcd",
         30,
         |node, config| {
-            let mut draws = Draws::new(0, Domain::Workload, node.into());
-            config.change_base(|base| etcd::adapt(base, &mut draws));
+            let mut rng = SeededRng::new(0, Domain::Workload, node.into());
+            config.change_base(|base| etcd::adapt(base, &mut rng));
         },
         |world| Box::pin(etcd::work(world, None)),
     ),
@@ -96,8 +97,8 @@ pub const WORKLOADS: &[Workload] = &[
 ];
 
 /// Sets a node's id, directory and addresses, and its peers in a cluster of `members`.
-pub fn place(config: &mut EngineConfig, node: u32, members: u32) {
-    config.change_base(|base| cluster::place(base, node, members));
+pub fn configure_node(config: &mut EngineConfig, node: u32, members: u32) {
+    config.change_base(|base| cluster::configure_node(base, node, members));
 }
 
 /// Starts a node with each configuration.

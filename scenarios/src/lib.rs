@@ -6,6 +6,7 @@
 
 #[cfg(all(feature = "columns", feature = "search"))]
 mod api;
+mod compat;
 pub mod custom;
 mod planted_bugs;
 #[cfg(all(feature = "columns", feature = "search"))]

@@ -13,15 +13,15 @@ use futures_util::{
 use holdfast_demo::{Fault, Shop, serve_site};
 use holdfast_harness::{
     FullLane, Outcome, Run, Scenario,
+    client::TestClient,
     cluster::{self, endpoints, name},
     events::EventMenu,
-    person::Person,
 };
 use holdfast_host::Host;
 use holdfast_node::config::EngineConfig;
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
     plan::FaultPlan,
 };
@@ -98,7 +98,7 @@ fn plan(seed: u64) -> FaultPlan {
     let mut plan = FaultPlan::draw(seed, &menu);
     plan.network.bytes_per_second = None;
     plan.faults.clear();
-    let (short, mut draws) = (plan.clone(), Draws::new(seed, Domain::Workload, BOUTS));
+    let (short, mut rng) = (plan.clone(), SeededRng::new(seed, Domain::Workload, BOUTS));
     plan.horizon_ns = if seed < DAYS_FROM {
         2 * BOUT_NS
     } else {
@@ -106,7 +106,7 @@ fn plan(seed: u64) -> FaultPlan {
     };
     let rush = plan.horizon_ns - BOUT_NS;
     for start in (0..rush).step_by(BOUTS_APART_NS as usize).chain([rush]) {
-        for fault in short.vary(&menu, 0, draws.range(0, u64::MAX)).faults {
+        for fault in short.vary(&menu, 0, rng.range(0, u64::MAX)).faults {
             let until = fault.kind.lasts().then(|| start + fault.ends(BOUT_NS));
             plan.add(start + fault.at_ns, until, fault.kind);
         }
@@ -117,26 +117,28 @@ fn plan(seed: u64) -> FaultPlan {
 
 /// Enables all services, with the settings that the workloads need. Raft uses its production timing.
 fn configure(seed: u64, node: u32, config: &mut EngineConfig) {
-    let mut draws = Draws::new(seed, Domain::Workload, SETTINGS + (u64::from(node) << 8));
+    let mut rng = SeededRng::new(seed, Domain::Workload, SETTINGS + (u64::from(node) << 8));
     ledger::full::adapt(node, &mut config.ledger);
     invoices::adapt(node, config);
     search::full::adapt(node, &mut config.search);
     columns::full::adapt(node, config);
     models::adapt(node, config);
     crawler::adapt(node, config);
-    config.change_base(|base| etcd::adapt(base, &mut draws));
+    config.change_base(|base| etcd::adapt(base, &mut rng));
     let usual = EngineConfig::default();
     (config.raft, config.limits) = (usual.raft, usual.limits);
-    config.raft.snapshot_entries = draws.magnitude(300, 3_000);
-    config.raft.keep_entries = draws.magnitude(10, 300);
+    config.raft.snapshot_entries = rng.magnitude(300, 3_000);
+    config.raft.keep_entries = rng.magnitude(10, 300);
     (config.payouts.enabled, config.experiments.enabled) = (true, true);
     (config.dht.enabled, config.blobs.enabled) = (true, true);
     let nodes = config.cluster.peers.len() as u32;
     let others = || (0..nodes).filter(|other| *other != node).map(name);
     let dht_port = config.dht.listen.port();
-    config.dht.bootstrap = others().map(|it| format!("{it}:{dht_port}")).collect();
+    config.dht.bootstrap = others().map(|peer| format!("{peer}:{dht_port}")).collect();
     config.gnutella.listen = Some(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, GNUTELLA_PORT));
-    config.gnutella.peers = others().map(|it| format!("{it}:{GNUTELLA_PORT}")).collect();
+    config.gnutella.peers = others()
+        .map(|peer| format!("{peer}:{GNUTELLA_PORT}"))
+        .collect();
 }
 
 async fn simulate(world: World) -> u64 {
@@ -190,27 +192,27 @@ async fn look_at_overlays(world: World) -> u64 {
     world.sleep_until(world.horizon() + OVERLAYS_HEAL).await;
     let own = world.clone();
     let looked = world.client("inspector", move |host| async move {
-        let mut person = Person::new(own, host, 0);
-        let mut ask = async |node, method, target: &str, body: String| {
-            let answer = person.send(Some(node), method, target, body).await?;
-            serde_json::from_slice::<Value>(&answer).ok()
+        let mut client = TestClient::new(own, host, 0);
+        let mut call = async |node, method, target: &str, body: String| {
+            let response = client.send(Some(node), method, target, body).await?;
+            serde_json::from_slice::<Value>(&response).ok()
         };
         let item = json!({"text": NAME}).to_string();
-        let stored = ask(0, Method::POST, "/v1/dht/items", item).await?;
+        let stored = call(0, Method::POST, "/v1/dht/items", item).await?;
         let target = format!("/v1/dht/items/{}", stored["target"].as_str()?);
-        let mut told = Vec::new();
+        let mut reports = Vec::new();
         for node in 0..NODES as usize {
-            let item = ask(node, Method::GET, &target, String::new()).await?;
-            let peers = ask(node, Method::GET, "/v1/gnutella/peers", String::new()).await?;
-            told.push((item, peers));
+            let item = call(node, Method::GET, &target, String::new()).await?;
+            let peers = call(node, Method::GET, "/v1/gnutella/peers", String::new()).await?;
+            reports.push((item, peers));
         }
-        for (item, peers) in told {
-            person.check(item["text"] == NAME, "item-found", || item.to_string())?;
-            person.check(peers["links"] != json!([]), "liveness", || {
+        for (item, peers) in reports {
+            client.check(item["text"] == NAME, "item-found", || item.to_string())?;
+            client.check(peers["links"] != json!([]), "liveness", || {
                 peers.to_string()
             })?;
         }
-        Some(person.requests)
+        Some(client.requests)
     });
     looked.await.flatten().unwrap_or(0)
 }
@@ -253,16 +255,16 @@ async fn keep_shop(world: &World, host: &Host) -> Result<u64, Fault> {
 /// The delays between a shop client's actions: short during a fault burst, and a minute on average between bursts.
 struct Pauses<'a> {
     world: &'a World,
-    draws: Draws,
+    rng: SeededRng,
     /// The minimum number of remaining actions, so that a shop that opens late is still exercised.
     owed: u32,
 }
 
 impl Pauses<'_> {
-    fn new(world: &World, person: u64) -> Pauses<'_> {
+    fn new(world: &World, client: u64) -> Pauses<'_> {
         Pauses {
             world,
-            draws: Draws::new(world.plan().seed, Domain::Workload, SHOP + person),
+            rng: SeededRng::new(world.plan().seed, Domain::Workload, SHOP + client),
             owed: 20,
         }
     }
@@ -277,9 +279,9 @@ impl Pauses<'_> {
         let pause = match is_calm {
             true => {
                 let next_bout = now.next_multiple_of(BOUTS_APART_NS).min(rush);
-                self.draws.range(1, 120 * SECOND).min(next_bout - now)
+                self.rng.range(1, 120 * SECOND).min(next_bout - now)
             }
-            false => self.draws.range(1, SECOND),
+            false => self.rng.range(1, SECOND),
         };
         self.world.sleep(Duration::from_nanos(pause)).await;
         self.owed = self.owed.saturating_sub(1);

@@ -68,8 +68,8 @@ impl NodeClock {
             return self.counted + elapsed;
         }
         // Split into whole milliseconds and a remainder, so that neither product overflows within 584 years.
-        let (whole, rest) = (elapsed / MILLION, elapsed % MILLION);
-        self.counted + whole * self.rate + rest * self.rate / MILLION
+        let (quotient, rest) = (elapsed / MILLION, elapsed % MILLION);
+        self.counted + quotient * self.rate + rest * self.rate / MILLION
     }
 
     /// Returns the monotonic clock at true time `now`. It is zero at process start.
@@ -91,9 +91,9 @@ impl NodeClock {
             return self.since.saturating_add(ticks);
         }
         // Mirrors `oscillator`: every `rate` ticks take a million true nanoseconds.
-        let (whole, rest) = (ticks / self.rate, ticks % self.rate);
+        let (quotient, rest) = (ticks / self.rate, ticks % self.rate);
         self.since
-            .saturating_add(whole.saturating_mul(MILLION))
+            .saturating_add(quotient.saturating_mul(MILLION))
             .saturating_add((rest * MILLION).div_ceil(self.rate))
     }
 

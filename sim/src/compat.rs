@@ -1,6 +1,15 @@
 //! Deprecated aliases for released names.
 
+use crate::check::register::Broken;
+use crate::check::register::Registers;
+use crate::overlay::Adversary;
+use crate::overlay::Watch;
+use crate::overlay::world::Ended;
+use crate::overlay::world::Overlay;
 use crate::plan::FaultPlan;
+use holdfast_kademlia::krpc::Message;
+use holdfast_kademlia::krpc::Query;
+use std::net::SocketAddrV4;
 
 pub(crate) mod plan_aliases {
     #[doc(hidden)]
@@ -13,5 +22,51 @@ impl FaultPlan {
     #[deprecated(note = "renamed to `has_joining_members`")]
     pub fn has_newcomers(&self) -> bool {
         self.has_joining_members()
+    }
+}
+
+pub(crate) mod kv_aliases {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `Response`")]
+    pub use crate::check::kv::Response as Answer;
+}
+
+pub(crate) mod draw_aliases {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `SeededRng`")]
+    pub use crate::draw::SeededRng as Draws;
+}
+
+impl Registers {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `record_query`")]
+    pub fn asked(
+        &mut self,
+        at: u64,
+        node: u32,
+        (from, source): (u32, SocketAddrV4),
+        query: &Query<'_>,
+    ) {
+        self.record_query(at, node, (from, source), query)
+    }
+
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `check_response`")]
+    pub fn answered(
+        &mut self,
+        at: u64,
+        node: u32,
+        datagram: &[u8],
+        message: &Message<'_>,
+    ) -> Result<bool, Broken> {
+        self.check_response(at, node, datagram, message)
+    }
+}
+
+impl<A: Adversary, W: Watch> Overlay<A, W> {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `take_events`")]
+    pub fn take_told(&mut self) -> Vec<Ended> {
+        self.take_events()
     }
 }

@@ -2,10 +2,12 @@
 //!
 //! A sequential generator couples all choices: removing one fault from a plan changes the delay of every later packet,
 //! so failures cannot be shrunk. Here the n-th loss draw of a link is `draw(seed, Domain::Packet, link, n)`, regardless
-//! of other events. No platform floating-point function is used ([`exponential`](Draws::exponential) has its own
+//! of other events. No platform floating-point function is used ([`exponential`](SeededRng::exponential) has its own
 //! logarithm), because libm selects implementations by processor and replays must not depend on that.
 
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
+
+pub use crate::compat::draw_aliases::*;
 
 /// The purpose of a random choice. Choices in different domains are independent. The numbers determine what a seed
 /// produces: add new ones, but never renumber.
@@ -71,15 +73,15 @@ pub fn draw(seed: u64, domain: Domain, entity: u64, n: u64) -> u64 {
 
 /// The stream `draw(seed, domain, entity, 0..)` and its position: two words, cheap to clone and to keep per link.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Draws {
+pub struct SeededRng {
     key: u64,
     n: u64,
 }
 
-impl Draws {
+impl SeededRng {
     /// Creates the stream of `entity` in `domain`, positioned at its start.
     pub fn new(seed: u64, domain: Domain, entity: u64) -> Self {
-        Draws {
+        SeededRng {
             key: key(seed, domain, entity),
             n: 0,
         }
@@ -221,14 +223,14 @@ fn ln(x: f64) -> f64 {
 /// simulation.
 pub fn node_rng(seed: u64, node: u32, incarnation: u32, purpose: &str, n: u64) -> ChaCha8Rng {
     let process = (u64::from(node) << 32) | u64::from(incarnation);
-    let mut draws = Draws::new(
+    let mut rng = SeededRng::new(
         seed ^ name_hash(purpose).wrapping_add(n.wrapping_mul(STEP)),
         Domain::Entropy,
         process,
     );
     let mut key = [0; 32];
     for word in key.chunks_exact_mut(8) {
-        word.copy_from_slice(&draws.bits().to_le_bytes());
+        word.copy_from_slice(&rng.bits().to_le_bytes());
     }
     ChaCha8Rng::from_seed(key)
 }
@@ -316,24 +318,24 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_is_its_draws() {
-        let mut draws = Draws::new(3, Domain::Link, 9);
+    fn a_stream_yields_the_values_of_draw() {
+        let mut rng = SeededRng::new(3, Domain::Link, 9);
         for n in 0..100 {
-            assert_eq!(draws.bits(), draw(3, Domain::Link, 9, n));
+            assert_eq!(rng.bits(), draw(3, Domain::Link, 9, n));
         }
-        assert_eq!(draws.drawn(), 100);
+        assert_eq!(rng.drawn(), 100);
     }
 
     #[test]
     fn distributions_have_their_means() {
-        let mut draws = Draws::new(5, Domain::Workload, 0);
+        let mut rng = SeededRng::new(5, Domain::Workload, 0);
         let count = 200_000;
         let mut buckets = [0u64; 10];
         let (mut sum, mut hits, mut above_mean) = (0.0, 0, 0);
         for _ in 0..count {
-            buckets[draws.range(10, 20) as usize - 10] += 1;
-            hits += u64::from(draws.chance(0.01));
-            let delay = draws.exponential(1_000_000);
+            buckets[rng.range(10, 20) as usize - 10] += 1;
+            hits += u64::from(rng.chance(0.01));
+            let delay = rng.exponential(1_000_000);
             sum += delay as f64;
             above_mean += u64::from(delay > 1_000_000);
         }
@@ -350,24 +352,24 @@ mod tests {
 
     #[test]
     fn magnitudes_are_even_on_a_logarithmic_scale() {
-        let mut draws = Draws::new(5, Domain::Workload, 1);
+        let mut rng = SeededRng::new(5, Domain::Workload, 1);
         let mut decades = [0u64; 3];
         for _ in 0..30_000 {
-            let drawn = draws.magnitude(10, 9_999);
+            let drawn = rng.magnitude(10, 9_999);
             assert!((10..=9_999).contains(&drawn));
             decades[drawn.ilog10() as usize - 1] += 1;
         }
         for decade in decades {
             assert!((9_500..10_500).contains(&decade), "{decades:?}");
         }
-        assert_eq!(draws.magnitude(7, 7), 7);
+        assert_eq!(rng.magnitude(7, 7), 7);
     }
 
     #[test]
     fn the_logarithm_agrees_with_the_platforms() {
-        let mut draws = Draws::new(5, Domain::Workload, 2);
+        let mut rng = SeededRng::new(5, Domain::Workload, 2);
         for _ in 0..10_000 {
-            let x = 1.0 - draws.unit();
+            let x = 1.0 - rng.unit();
             assert!((ln(x) - x.ln()).abs() < 1e-9 * (1.0 + x.ln().abs()), "{x}");
         }
         assert_eq!(ln(1.0), 0.0);
@@ -376,11 +378,11 @@ mod tests {
 
     #[test]
     fn shuffles_reach_every_order() {
-        let mut draws = Draws::new(5, Domain::Workload, 3);
+        let mut rng = SeededRng::new(5, Domain::Workload, 3);
         let mut counts = std::collections::BTreeMap::new();
         for _ in 0..6_000 {
             let mut items = [1, 2, 3];
-            draws.shuffle(&mut items);
+            rng.shuffle(&mut items);
             *counts.entry(items).or_insert(0) += 1;
         }
         assert_eq!(counts.len(), 6);
@@ -407,7 +409,7 @@ mod tests {
     }
 
     #[test]
-    fn hashes_tell_lengths_and_bytes_apart() {
+    fn hashes_distinguish_lengths_and_bytes() {
         let mut seen = std::collections::BTreeSet::new();
         for length in 0..40 {
             assert!(seen.insert(bytes_hash(&vec![0; length])));

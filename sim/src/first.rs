@@ -13,7 +13,7 @@ pub fn first<T: Send>(
     work: impl Fn(usize) -> Option<T> + Sync,
 ) -> Option<(usize, T)> {
     let (next, best) = (AtomicUsize::new(0), AtomicUsize::new(usize::MAX));
-    let look = || {
+    let search = || {
         loop {
             let index = next.fetch_add(1, Ordering::Relaxed);
             if index >= count.min(best.load(Ordering::Relaxed)) {
@@ -28,7 +28,7 @@ pub fn first<T: Send>(
     };
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
     std::thread::scope(|scope| {
-        let threads: Vec<_> = (0..processors).map(|_| scope.spawn(look)).collect();
+        let threads: Vec<_> = (0..processors).map(|_| scope.spawn(search)).collect();
         let ends = threads
             .into_iter()
             .filter_map(|thread| match thread.join() {

@@ -147,7 +147,7 @@ impl<E> EventHeap<E> {
             let Some(children) = self.keys.get(child..) else {
                 break;
             };
-            let (least, least_key) = match children {
+            let (smallest, least_key) = match children {
                 [a, b, c, d, ..] => {
                     let (left, left_key) = if b < a { (1, *b) } else { (0, *a) };
                     let (right, right_key) = if d < c { (3, *d) } else { (2, *c) };
@@ -157,18 +157,18 @@ impl<E> EventHeap<E> {
                     }
                 }
                 [] => break,
-                few => {
-                    let mut least = 0;
-                    for other in 1..few.len() {
-                        if few[other] < few[least] {
-                            least = other;
+                partial => {
+                    let mut smallest = 0;
+                    for other in 1..partial.len() {
+                        if partial[other] < partial[smallest] {
+                            smallest = other;
                         }
                     }
-                    (least, few[least])
+                    (smallest, partial[smallest])
                 }
             };
             self.keys[position] = least_key;
-            position = child + least;
+            position = child + smallest;
         }
         self.sift_up(position, key);
     }

@@ -5,7 +5,7 @@
 //! independent. The caller assigns fault ids: overlapping faults compose, and healing one leaves the others in place.
 
 use crate::{
-    draw::{Domain, Draws, exponential, unit},
+    draw::{Domain, SeededRng, exponential, unit},
     plan::{NetworkProfile, PacketOrder},
 };
 use std::collections::BTreeMap;
@@ -148,8 +148,8 @@ pub struct LinkCounts {
 
 #[derive(Clone, Debug)]
 struct Link {
-    packets: Draws,
-    streams: Draws,
+    packets: SeededRng,
+    streams: SeededRng,
     /// The numbers of packets and stream chunks sent, which index the random draws.
     packets_sent: u64,
     streams_sent: u64,
@@ -160,7 +160,7 @@ struct Link {
     duplication: u64,
     /// The number of disturbances that block the link.
     blocks: u32,
-    held_until: u64,
+    delayed_until: u64,
     busy_until: u64,
     last_packet: u64,
     last_stream: u64,
@@ -180,12 +180,12 @@ enum LinkFault {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Affected {
     blocked: u64,
-    held: u64,
+    delayed: u64,
     lost: u64,
 }
 
 /// Random words reserved per packet: one for its outcome, one for its delay and two for its duplicate.
-const DRAWS_PER_PACKET: u64 = 4;
+const WORDS_PER_PACKET: u64 = 4;
 
 /// All directed links between the endpoints of one world.
 #[derive(Clone, Debug)]
@@ -277,7 +277,7 @@ impl Links {
         }
         let index = self.link_index(from, to);
         let link = &mut self.links[index];
-        let n = number * DRAWS_PER_PACKET;
+        let n = number * WORDS_PER_PACKET;
         if link.blocks > 0 {
             self.counts.blocked += 1;
             self.affected[index].blocked += 1;
@@ -294,9 +294,9 @@ impl Links {
             self.counts.overflowed += 1;
             return Deliveries::none(Fate::Overflowed);
         };
-        if link.held_until > now {
+        if link.delayed_until > now {
             self.counts.held += 1;
-            self.affected[index].held += 1;
+            self.affected[index].delayed += 1;
         }
         let mut at = left + link.delay(link.packets.nth(n + 1));
         if self.order == PacketOrder::Sent || link.is_steady {
@@ -341,9 +341,9 @@ impl Links {
         let mut left = link
             .depart(now, duration, u64::MAX)
             .expect("an unbounded queue is never full");
-        if link.held_until > now {
+        if link.delayed_until > now {
             self.counts.held += 1;
-            self.affected[index].held += 1;
+            self.affected[index].delayed += 1;
         }
         for attempt in 0..RETRANSMISSIONS {
             let chances = link.streams.nth(n + 1 + u64::from(attempt));
@@ -413,7 +413,7 @@ impl Links {
             match active.effect(index / self.endpoints, index % self.endpoints, self.nodes) {
                 Effect::None => 0,
                 Effect::Block => affected.blocked,
-                Effect::Hold(_) => affected.held,
+                Effect::Hold(_) => affected.delayed,
                 Effect::Loss(probability) if probability > 0.0 => affected.lost,
                 Effect::Loss(_) => 0,
             }
@@ -518,18 +518,18 @@ impl Links {
                     true => 0.0,
                     false => self.base_loss,
                 };
-                let (mut blocks, mut held_until, mut passes) = (0, 0, 1.0 - base_loss);
+                let (mut blocks, mut delayed_until, mut passes) = (0, 0, 1.0 - base_loss);
                 for fault in self.faults.values() {
                     match fault.effect(from, to, self.nodes) {
                         Effect::None => {}
                         Effect::Block => blocks += 1,
-                        Effect::Hold(until) => held_until = until.max(held_until),
+                        Effect::Hold(until) => delayed_until = until.max(delayed_until),
                         Effect::Loss(probability) => passes *= 1.0 - probability,
                     }
                 }
                 let link = &mut self.links[index];
                 link.blocks = blocks;
-                link.held_until = held_until;
+                link.delayed_until = delayed_until;
                 link.loss = probability(1.0 - passes);
             }
         }
@@ -538,13 +538,13 @@ impl Links {
 
 impl Link {
     fn new(seed: u64, index: u64, profile: &NetworkProfile) -> Self {
-        let mut nature = Draws::new(seed, Domain::Link, index);
+        let mut nature = SeededRng::new(seed, Domain::Link, index);
         // The factor is log-uniform around 1.
         let millionths = (profile.variation.max(1.0) * 1e6) as u64;
         let factor = nature.magnitude(1_000_000_000_000 / millionths, millionths) as f64 / 1e6;
         Link {
-            packets: Draws::new(seed, Domain::Packet, index),
-            streams: Draws::new(seed, Domain::Stream, index),
+            packets: SeededRng::new(seed, Domain::Packet, index),
+            streams: SeededRng::new(seed, Domain::Stream, index),
             packets_sent: 0,
             streams_sent: 0,
             delay_min: (profile.delay_min_ns as f64 * factor) as u64,
@@ -552,7 +552,7 @@ impl Link {
             loss: 0,
             duplication: probability(profile.duplication),
             blocks: 0,
-            held_until: 0,
+            delayed_until: 0,
             busy_until: 0,
             last_packet: 0,
             last_stream: 0,
@@ -592,7 +592,7 @@ impl Link {
             left = start + duration;
             self.busy_until = left;
         }
-        Some(left.max(self.held_until))
+        Some(left.max(self.delayed_until))
     }
 }
 

@@ -1,7 +1,7 @@
 //! Coverage-guided search: keeps the plans that reached rare states, and mutates them from the time at which they did.
 
 use crate::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     plan::{FaultPlan, Menu},
 };
 use std::{borrow::Borrow, collections::BTreeMap, sync::Arc};
@@ -12,14 +12,14 @@ const CANDIDATES: usize = 8;
 /// The plan that reached each state soonest, and how often the state has been visited.
 #[derive(Clone, Debug)]
 pub struct RareStates<P> {
-    draws: Draws,
-    /// The index of each state in `kept`.
+    rng: SeededRng,
+    /// The index of each state in `entries`.
     indexes: BTreeMap<u32, usize>,
-    kept: Vec<Kept<P>>,
+    entries: Vec<Entry<P>>,
 }
 
 #[derive(Clone, Debug)]
-struct Kept<P> {
+struct Entry<P> {
     plan: Arc<P>,
     at_ns: u64,
     /// The number of runs that reached the state or were derived from it.
@@ -30,44 +30,45 @@ impl<P: Borrow<FaultPlan>> RareStates<P> {
     /// Creates an empty set, whose choices follow from `seed`.
     pub fn new(seed: u64) -> Self {
         RareStates {
-            draws: Draws::new(seed, Domain::Branch, 0),
+            rng: SeededRng::new(seed, Domain::Branch, 0),
             indexes: BTreeMap::new(),
-            kept: Vec::new(),
+            entries: Vec::new(),
         }
     }
 
     /// Adds a run with the states it reached and their first times. Returns the number of new states.
     pub fn add(&mut self, plan: P, states: &BTreeMap<u32, u64>) -> usize {
-        let (plan, before) = (Arc::new(plan), self.kept.len());
+        let (plan, before) = (Arc::new(plan), self.entries.len());
         for (&state, &at_ns) in states {
-            let index = *self.indexes.entry(state).or_insert(self.kept.len());
-            if index == self.kept.len() {
-                self.kept.push(Kept {
+            let index = *self.indexes.entry(state).or_insert(self.entries.len());
+            if index == self.entries.len() {
+                self.entries.push(Entry {
                     plan: plan.clone(),
                     at_ns,
                     uses: 0,
                 });
             }
-            let kept = &mut self.kept[index];
-            kept.uses += 1;
-            if at_ns < kept.at_ns {
-                (kept.plan, kept.at_ns) = (plan.clone(), at_ns);
+            let entry = &mut self.entries[index];
+            entry.uses += 1;
+            if at_ns < entry.at_ns {
+                (entry.plan, entry.at_ns) = (plan.clone(), at_ns);
             }
         }
-        self.kept.len() - before
+        self.entries.len() - before
     }
 
     /// Picks a rare state. Returns the plan that reaches it, the time at which it does, and a seed for what follows.
     pub fn pick(&mut self) -> Option<(&P, u64, u64)> {
-        let count = self.kept.len();
+        let count = self.entries.len();
         let drawn =
-            (0..CANDIDATES * count.min(1)).map(|_| self.draws.range(0, count as u64) as usize);
+            (0..CANDIDATES * count.min(1)).map(|_| self.rng.range(0, count as u64) as usize);
         // No fault can follow a state that came after the horizon.
-        let rank = |kept: &Kept<P>| (kept.at_ns >= (*kept.plan).borrow().horizon_ns, kept.uses);
-        let rarest = drawn.min_by_key(|index| rank(&self.kept[*index]))?;
-        let kept = &mut self.kept[rarest];
-        kept.uses += 1;
-        Some((&kept.plan, kept.at_ns, self.draws.bits()))
+        let rank =
+            |entry: &Entry<P>| (entry.at_ns >= (*entry.plan).borrow().horizon_ns, entry.uses);
+        let rarest = drawn.min_by_key(|index| rank(&self.entries[*index]))?;
+        let entry = &mut self.entries[rarest];
+        entry.uses += 1;
+        Some((&entry.plan, entry.at_ns, self.rng.bits()))
     }
 }
 

@@ -5,7 +5,7 @@
 //! [`World::steps`](crate::full::World::steps).
 
 use crate::{
-    draw::{Domain, Draws, draw},
+    draw::{Domain, SeededRng, draw},
     plan::FaultPlan,
     trace::Trace,
 };
@@ -48,7 +48,7 @@ impl Steps {
     }
 
     /// Starts the next step, and returns its random stream.
-    pub fn next(&mut self, trace: &mut Trace) -> Option<Draws> {
+    pub fn next(&mut self, trace: &mut Trace) -> Option<SeededRng> {
         self.number = self.remaining.next()?;
         let call = PlannedCall {
             at_ns: 0,
@@ -56,7 +56,7 @@ impl Steps {
             number: self.number,
         };
         trace.timeline(|timeline| timeline.called(call));
-        Some(step_draws(self.seed, 0, self.number))
+        Some(step_rng(self.seed, 0, self.number))
     }
 
     /// Returns the number of the current step. It stays the same when other steps are removed.
@@ -66,9 +66,9 @@ impl Steps {
 }
 
 /// Returns the random stream of one step of a client.
-pub(crate) fn step_draws(seed: u64, client: u64, number: u32) -> Draws {
+pub(crate) fn step_rng(seed: u64, client: u64, number: u32) -> SeededRng {
     let stream = draw(seed, Domain::Scenario, client, number.into());
-    Draws::new(stream, Domain::Workload, client)
+    SeededRng::new(stream, Domain::Workload, client)
 }
 
 #[cfg(test)]

@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn contents_are_told_apart() {
+    fn contents_are_distinguished() {
         let mut seen = std::collections::BTreeSet::new();
         assert!(seen.insert(content_hash(&(1u32, 2u64))));
         assert!(seen.insert(content_hash(&(2u32, 1u64))));

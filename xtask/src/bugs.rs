@@ -154,10 +154,10 @@ fn chosen(all: Vec<MutantInfo>, name: Option<&str>) -> Result<Vec<MutantInfo>, X
     let Some(name) = name else {
         return Ok(all);
     };
-    let (wanted, others): (Vec<_>, Vec<_>) = all
+    let (selected, others): (Vec<_>, Vec<_>) = all
         .into_iter()
         .partition(|bug| bug.name == name || bug.id == name);
-    if wanted.is_empty() {
+    if selected.is_empty() {
         let lines: Vec<String> = others
             .iter()
             .map(|bug| format!("  {:<4} {:<28} {}", bug.id, bug.name, bug.description))
@@ -168,5 +168,5 @@ fn chosen(all: Vec<MutantInfo>, name: Option<&str>) -> Result<Vec<MutantInfo>, X
         );
         return Err(XtaskError::Usage(problem));
     }
-    Ok(wanted)
+    Ok(selected)
 }

@@ -87,9 +87,9 @@ impl Build {
         output: Output,
     ) -> Result<Vec<Worker>, XtaskError> {
         let programs = self.programs(root)?;
-        if let Some(what) = self.extra_work(&programs, level) {
+        if let Some(description) = self.extra_work(&programs, level) {
             output.note(&format!(
-                "building {what}; the first time, this takes minutes"
+                "building {description}; the first time, this takes minutes"
             ));
         }
         let paths = compile(root, &programs, level, output)?;
@@ -104,7 +104,7 @@ impl Build {
             Build::All => &[],
         };
         let is_core = |name: &String| CORE.contains(&name.as_str());
-        let what = if programs.iter().any(Program::has_everything) {
+        let description = if programs.iter().any(Program::has_everything) {
             "all services, with polars and tantivy".to_owned()
         } else if level == Level::Quick && names.iter().all(is_core) {
             return None;
@@ -112,8 +112,8 @@ impl Build {
             format!("the services of {}", names.join(", "))
         };
         Some(match level {
-            Level::Quick => what,
-            Level::Optimised => format!("{what}, optimised for a long run"),
+            Level::Quick => description,
+            Level::Optimised => format!("{description}, optimised for a long run"),
         })
     }
 }

@@ -85,11 +85,11 @@ pub fn build_release(
     binary: &str,
     output: Output,
 ) -> Result<PathBuf, XtaskError> {
-    build_alone(root, package, binary, &["--release"], output)
+    build_standalone(root, package, binary, &["--release"], output)
 }
 
 /// Builds a package's binary with `options`, without the rest of the workspace, and returns its path.
-pub fn build_alone(
+pub fn build_standalone(
     root: &Path,
     package: &str,
     binary: &str,
@@ -106,7 +106,7 @@ pub fn build_alone(
 /// Runs a build and returns its artifacts, including those that were up to date. Cargo prints its own errors.
 pub(crate) fn artifacts(
     cargo: &mut Command,
-    what: &str,
+    description: &str,
     output: Output,
 ) -> Result<Vec<Artifact>, XtaskError> {
     cargo.arg("--message-format=json-render-diagnostics");
@@ -118,7 +118,7 @@ pub(crate) fn artifacts(
         .output()
         .map_err(XtaskError::io("run cargo"))?;
     if !finished.status.success() {
-        return Err(XtaskError::Build(what.to_owned()));
+        return Err(XtaskError::Build(description.to_owned()));
     }
 
     let mut artifacts = Vec::new();
@@ -134,14 +134,14 @@ pub(crate) fn artifacts(
 /// Runs a build and returns the executables that it produced.
 pub(crate) fn executables(
     cargo: &mut Command,
-    what: &str,
+    description: &str,
     output: Output,
 ) -> Result<Vec<(Artifact, PathBuf)>, XtaskError> {
     let with_path = |artifact: Artifact| {
         let path = artifact.executable.clone()?;
         Some((artifact, path.into()))
     };
-    let artifacts = artifacts(cargo, what, output)?;
+    let artifacts = artifacts(cargo, description, output)?;
     Ok(artifacts.into_iter().filter_map(with_path).collect())
 }
 
@@ -151,13 +151,13 @@ pub(crate) fn built(
     binaries: &[&str],
     output: Output,
 ) -> Result<BTreeMap<String, PathBuf>, XtaskError> {
-    let what = binaries.join(", ");
-    let built: BTreeMap<_, _> = executables(cargo, &what, output)?
+    let description = binaries.join(", ");
+    let built: BTreeMap<_, _> = executables(cargo, &description, output)?
         .into_iter()
         .map(|(artifact, path)| (artifact.target.name, path))
         .collect();
     if binaries.iter().any(|name| !built.contains_key(*name)) {
-        return Err(XtaskError::Build(what));
+        return Err(XtaskError::Build(description));
     }
     Ok(built)
 }

@@ -79,7 +79,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     if !rustix::process::geteuid().is_root() {
         command.args(["--user", "--map-root-user"]);
     }
-    let places = is_corruption.then(|| arguments.time.as_secs().to_string());
+    let sites = is_corruption.then(|| arguments.time.as_secs().to_string());
     let status = command
         .args(["--net", "--mount", "--pid", "--fork", "--kill-child"])
         .arg(&binaries["chaos"])
@@ -90,7 +90,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         .args(["--seconds", &arguments.time.as_secs().to_string()])
         .args(["--nodes", &arguments.nodes.to_string()])
         .args(["--seed", &arguments.seed.to_string()])
-        .args(places.iter().flat_map(|places| ["--places", places]))
+        .args(sites.iter().flat_map(|sites| ["--places", sites]))
         .status()
         .map_err(XtaskError::io("start `setpriv` (Debian: util-linux)"))?;
     match status.code() {

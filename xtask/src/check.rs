@@ -30,8 +30,8 @@ pub struct Arguments {
 
 /// Runs the command.
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
-    let judge = cargo::build_alone(root, "holdfast-hunt", "judge", &[], Output::Text)?;
-    let status = Command::new(judge)
+    let checker = cargo::build_standalone(root, "holdfast-hunt", "judge", &[], Output::Text)?;
+    let status = Command::new(checker)
         .arg(&arguments.file)
         .arg(&arguments.expect)
         .status()

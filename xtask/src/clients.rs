@@ -172,7 +172,7 @@ pub fn declared(root: &Path) -> Result<Vec<Client>, XtaskError> {
                 client[field].as_str().unwrap_or_default().to_owned().leak()
             };
             let with = client["with"].as_array().into_iter().flatten();
-            let with = with.filter_map(|one| Some(&*one.as_str()?.to_owned().leak()));
+            let with = with.filter_map(|value| Some(&*value.as_str()?.to_owned().leak()));
             let source = client["source"].clone();
             clients.push(Client {
                 program: program.clone().leak(),
@@ -278,7 +278,10 @@ fn installers(home: &Path, client: &Client) -> Vec<Command> {
                 .arg(format!("{package}={version}"))
                 .args(from_conda);
 
-            let from_pypi = Vec::from_iter(with.iter().filter_map(|it| it.strip_prefix("pip:")));
+            let from_pypi = Vec::from_iter(
+                with.iter()
+                    .filter_map(|requirement| requirement.strip_prefix("pip:")),
+            );
             let mut commands = vec![micromamba];
             if !from_pypi.is_empty() {
                 commands.extend(pip_install(home, &from_pypi));

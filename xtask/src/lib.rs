@@ -62,10 +62,10 @@ pub enum XtaskError {
     #[error("{0}")]
     Usage(String),
     /// A process could not be started, or a file could not be read or written.
-    #[error("cannot {what}: {source}")]
+    #[error("cannot {operation}: {source}")]
     Io {
         /// The operation that failed, e.g. `write reports/runs/x/summary.json`.
-        what: String,
+        operation: String,
         /// The underlying error.
         source: std::io::Error,
     },
@@ -90,9 +90,9 @@ pub enum XtaskError {
 
 impl XtaskError {
     /// Wraps an I/O error with the operation that failed.
-    pub fn io(what: impl Into<String>) -> impl FnOnce(std::io::Error) -> XtaskError {
-        let what = what.into();
-        move |source| XtaskError::Io { what, source }
+    pub fn io(operation: impl Into<String>) -> impl FnOnce(std::io::Error) -> XtaskError {
+        let operation = operation.into();
+        move |source| XtaskError::Io { operation, source }
     }
 }
 
@@ -110,29 +110,40 @@ pub fn exit_code(result: Result<Verdict, XtaskError>) -> ExitCode {
 
 /// Returns the root of the workspace that contains the current directory.
 pub fn workspace_root() -> Result<PathBuf, XtaskError> {
-    let here =
+    let current_dir =
         std::env::current_dir().map_err(XtaskError::io("determine the current directory"))?;
-    here.ancestors()
+    current_dir
+        .ancestors()
         .find(|dir| dir.join("xtask/Cargo.toml").is_file() && dir.join("engine").is_dir())
         .map(PathBuf::from)
-        .ok_or_else(|| XtaskError::Usage(format!("{} is not inside the workspace", here.display())))
+        .ok_or_else(|| {
+            XtaskError::Usage(format!(
+                "{} is not inside the workspace",
+                current_dir.display()
+            ))
+        })
 }
 
 /// Runs a program and returns its standard output. If it fails, the error contains its standard error.
 pub fn stdout_of(command: &mut Command) -> Result<String, XtaskError> {
-    let what = format!("run {}", command.get_program().display());
-    let output = command.output().map_err(XtaskError::io(&what))?;
+    let operation = format!("run {}", command.get_program().display());
+    let output = command.output().map_err(XtaskError::io(&operation))?;
     if !output.status.success() {
         let message = String::from_utf8_lossy(&output.stderr);
-        return Err(XtaskError::io(what)(std::io::Error::other(message.trim())));
+        return Err(XtaskError::io(operation)(std::io::Error::other(
+            message.trim(),
+        )));
     }
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
 /// Runs a program that prints its own results, and returns whether it succeeded.
 fn succeeds(command: &mut Command) -> Result<bool, XtaskError> {
-    let what = format!("run {}", command.get_program().display());
-    Ok(command.status().map_err(XtaskError::io(what))?.success())
+    let operation = format!("run {}", command.get_program().display());
+    Ok(command
+        .status()
+        .map_err(XtaskError::io(operation))?
+        .success())
 }
 
 /// Reads a text file.
@@ -165,7 +176,7 @@ impl Output {
     }
 
     /// Returns a progress bar of `length` steps on standard error. It is drawn only for text output to a terminal.
-    pub fn bar(self, length: u64, what: &str) -> indicatif::ProgressBar {
+    pub fn bar(self, length: u64, label: &str) -> indicatif::ProgressBar {
         use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
         let target = match self {
             Output::Text => ProgressDrawTarget::stderr(),
@@ -177,12 +188,12 @@ impl Output {
         .expect("a well-formed template");
         ProgressBar::with_draw_target(Some(length), target)
             .with_style(style)
-            .with_prefix(what.to_string())
+            .with_prefix(label.to_string())
     }
 
     /// Returns a bar that fills up until a deadline and shows the number of completed steps. It is drawn like
     /// [`Output::bar`].
-    pub fn countdown(self, until: std::time::Instant, what: &str) -> indicatif::ProgressBar {
+    pub fn countdown(self, until: std::time::Instant, label: &str) -> indicatif::ProgressBar {
         use indicatif::{ProgressState, ProgressStyle};
         let began = std::time::Instant::now();
         let time = until.saturating_duration_since(began).as_secs_f64();
@@ -201,14 +212,14 @@ impl Output {
                     let _ = write!(out, "{time:.0}s");
                 },
             );
-        let bar = self.bar(0, what).with_style(style);
+        let bar = self.bar(0, label).with_style(style);
         bar.enable_steady_tick(std::time::Duration::from_millis(200));
         bar
     }
 
     /// Returns a spinner on standard error that shows the task and elapsed time, for work of unknown duration. It is
     /// drawn only for text output to a terminal, and cleared when dropped or finished.
-    pub fn spinner(self, what: &str) -> indicatif::ProgressBar {
+    pub fn spinner(self, label: &str) -> indicatif::ProgressBar {
         use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
         let target = match self {
             Output::Text => ProgressDrawTarget::stderr(),
@@ -218,7 +229,7 @@ impl Output {
             .expect("a well-formed template");
         let bar = ProgressBar::with_draw_target(None, target)
             .with_style(style)
-            .with_prefix(what.to_string())
+            .with_prefix(label.to_string())
             .with_finish(indicatif::ProgressFinish::AndClear);
         bar.enable_steady_tick(std::time::Duration::from_millis(200));
         bar

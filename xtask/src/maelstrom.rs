@@ -25,7 +25,7 @@ pub struct Arguments {
 
 /// Runs the command.
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
-    let program = cargo::build_alone(root, "holdfast-hunt", "maelstrom", &[], Output::Text)?;
+    let program = cargo::build_standalone(root, "holdfast-hunt", "maelstrom", &[], Output::Text)?;
     let status = Command::new(program).args(&arguments.flags).status();
     match status
         .map_err(XtaskError::io("start the Maelstrom runner"))?

@@ -21,7 +21,7 @@ pub struct Arguments {
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let is_json = arguments.arguments.iter().any(|word| word == "--json");
     let options = ["--package", cargo::FEATURES, "--no-default-features"];
-    let program = cargo::build_alone(root, PROGRAM, PROGRAM, &options, Output::of(is_json))?;
+    let program = cargo::build_standalone(root, PROGRAM, PROGRAM, &options, Output::of(is_json))?;
     let error = Command::new(program).args(&arguments.arguments).exec();
     Err(XtaskError::io("start xtask-mutate")(error))
 }

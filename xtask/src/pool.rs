@@ -7,14 +7,14 @@ use holdfast_record::SeedRecord;
 use std::sync::Mutex;
 use std::sync::mpsc::channel;
 
-/// Runs all jobs, `parallel` at a time, and passes each record to `each` with the index of its job. A job is taken from
+/// Runs all jobs, `parallel` at a time, and passes each record to `on_record` with the index of its job. A job is taken from
 /// `jobs` when a worker is free. Records of one job arrive in order; those of different jobs are interleaved. The first
 /// error stops the run.
 pub fn run(
     worker: &Worker,
     jobs: impl IntoIterator<Item = Job, IntoIter: Send>,
     parallel: usize,
-    mut each: impl FnMut(usize, SeedRecord),
+    mut on_record: impl FnMut(usize, SeedRecord),
 ) -> Result<(), XtaskError> {
     let queue = Mutex::new(Some(jobs.into_iter().enumerate()));
     let next = || {
@@ -40,7 +40,7 @@ pub fn run(
         drop(sender);
         for result in results {
             match result {
-                Ok((index, record)) => each(index, record),
+                Ok((index, record)) => on_record(index, record),
                 Err(error) => {
                     *queue.lock().expect("no iterator of jobs panics") = None;
                     return Err(error);

@@ -189,8 +189,8 @@ impl Worker {
             .map_err(|e| broken(&command, format!("printed invalid output: {e}")))
     }
 
-    /// Runs a job and passes each record to `each` as it arrives. In the full lane, each seed runs in its own process.
-    pub fn run(&self, job: &Job, mut each: impl FnMut(SeedRecord)) -> Result<(), XtaskError> {
+    /// Runs a job and passes each record to `on_record` as it arrives. In the full lane, each seed runs in its own process.
+    pub fn run(&self, job: &Job, mut on_record: impl FnMut(SeedRecord)) -> Result<(), XtaskError> {
         let mut left = job.all();
         while !left.is_empty() {
             let mut command = self.command(job);
@@ -204,7 +204,7 @@ impl Worker {
                 Lane::Fast => left.len(),
                 Lane::Full => 1,
             };
-            let failed = self.follow(&mut command, job, &mut left, expected, &mut each)?;
+            let failed = self.follow(&mut command, job, &mut left, expected, &mut on_record)?;
             if failed && job.after_failure == AfterFailure::Stop {
                 break;
             }
@@ -338,7 +338,7 @@ impl Worker {
         job: &Job,
         left: &mut VecDeque<u64>,
         expected: usize,
-        each: &mut dyn FnMut(SeedRecord),
+        on_record: &mut dyn FnMut(SeedRecord),
     ) -> Result<bool, XtaskError> {
         let mut process = Process::start(command)?;
         let mut failed = false;
@@ -355,7 +355,7 @@ impl Worker {
                     return Err(broken(command, problem));
                 }
                 let seed = left.pop_front().expect("a seed is still without a record");
-                each(crash_record(job, seed, hung, status, &stderr_tail));
+                on_record(crash_record(job, seed, hung, status, &stderr_tail));
                 return Ok(true);
             };
             let record: SeedRecord = parse(command, &line)?;
@@ -368,7 +368,7 @@ impl Worker {
                 return Err(broken(command, problem));
             }
             failed = record.failure.is_some();
-            each(record);
+            on_record(record);
             if failed && job.after_failure == AfterFailure::Stop {
                 return Ok(true);
             }
@@ -418,7 +418,7 @@ fn crash_record(
     status: ExitStatus,
     stderr_tail: &str,
 ) -> SeedRecord {
-    let (property, how) = if hung {
+    let (property, description) = if hung {
         (
             "terminates",
             "the worker timed out without output".to_string(),
@@ -442,7 +442,9 @@ fn crash_record(
         trace_hash: String::new(),
         failure: Some(Failure {
             property: property.to_string(),
-            message: format!("{how}\n{stderr_tail}").trim_end().to_string(),
+            message: format!("{description}\n{stderr_tail}")
+                .trim_end()
+                .to_string(),
             at_ns: 0,
             node: None,
         }),

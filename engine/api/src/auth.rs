@@ -374,8 +374,8 @@ fn presented(headers: &HeaderMap) -> Result<String, Problem> {
         .get_all(API_KEY_HEADER)
         .iter()
         .map(|value| (false, value));
-    let mut given = bearer.chain(named);
-    let Some((is_bearer, value)) = given.next() else {
+    let mut credentials = bearer.chain(named);
+    let Some((is_bearer, value)) = credentials.next() else {
         return Err(Problem::new(
             ProblemKind::Unauthenticated,
             "an API key is required: send `Authorization: Bearer <key>` or `X-Api-Key: <key>`; clients that cannot \
@@ -386,7 +386,7 @@ fn presented(headers: &HeaderMap) -> Result<String, Problem> {
             challenge_value("Bearer realm=\"holdfast\""),
         ));
     };
-    if given.next().is_some() {
+    if credentials.next().is_some() {
         return Err(Problem::bad_request(
             "more than one API key in the request; send exactly one",
         ));

@@ -19,7 +19,7 @@ use tokio::sync::watch;
 pub use crate::compat::backend_aliases::*;
 
 /// The result of a command of service `V`: its outcome or error.
-pub type Carried<V> = Proposed<Result<<V as Service>::Outcome, <V as Service>::Refusal>>;
+pub type CommandResult<V> = Proposed<Result<<V as Service>::Outcome, <V as Service>::Refusal>>;
 
 /// The errors that any table read can return.
 pub const READ: &[ProblemKind] = &[
@@ -118,10 +118,10 @@ impl Backend {
         &self,
         caller: Caller,
         command: &V::Command,
-    ) -> Result<Carried<V>, Problem> {
+    ) -> Result<CommandResult<V>, Problem> {
         self.begin_proposal()?;
         let proposed = self.tables.propose::<V>(Some(caller), command).await;
-        proposed.map_err(|error| self.not_carried_out(error))
+        proposed.map_err(|error| self.not_applied(error))
     }
 
     /// Returns the stored outcome of an earlier request with the caller's idempotency key, if there is one.
@@ -151,7 +151,7 @@ impl Backend {
     }
 
     /// Converts the error of a table command into a problem.
-    pub fn not_carried_out(&self, error: CallError) -> Problem {
+    pub fn not_applied(&self, error: CallError) -> Problem {
         match error {
             CallError::Request(error) => self.not_proposed(error),
             other => failed(&other),

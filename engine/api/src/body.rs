@@ -60,8 +60,8 @@ impl ReplyBody {
     pub fn until(self, end: impl Future<Output = ()> + Send + 'static) -> ReplyBody {
         match self {
             ReplyBody::Full(_) => self,
-            ReplyBody::Socket(talk) => {
-                ReplyBody::Socket(Box::new(move |socket| talk(socket.until(Box::pin(end)))))
+            ReplyBody::Socket(session) => {
+                ReplyBody::Socket(Box::new(move |socket| session(socket.until(Box::pin(end)))))
             }
             other => ReplyBody::Until(Box::new(other), Box::pin(end)),
         }
@@ -214,7 +214,7 @@ impl Upload {
     ) -> Result<Bytes, Problem> {
         let mut all = Vec::new();
         // A body that arrives in one frame is not copied.
-        let mut whole = None;
+        let mut single_frame = None;
         while let Some(frame) = self.body.frame().await {
             let frame = frame
                 .map_err(|error| Problem::bad_request(format!("the body is malformed: {error}")))?;
@@ -222,13 +222,13 @@ impl Upload {
                 continue;
             };
             if data.len() == announced && announced > 0 {
-                whole = Some(data);
+                single_frame = Some(data);
             } else {
                 self.append(host, &mut all, &data, (announced, limit))
                     .await?;
             }
         }
-        Ok(whole.unwrap_or_else(|| all.into()))
+        Ok(single_frame.unwrap_or_else(|| all.into()))
     }
 
     /// Reads the whole body: at most `limit` bytes, within `timeout`.
@@ -268,7 +268,7 @@ impl Upload {
         let announced = self.begin(host, limit).await?;
         let (mut all, mut since) = (Vec::new(), host.now());
         while let Some(chunk) = self
-            .piece(
+            .next_chunk(
                 host,
                 limit as u64,
                 timeout.saturating_sub(host.now().since(since)),
@@ -286,7 +286,7 @@ impl Upload {
 
     /// Reads the next chunk within `timeout`; returns `None` at the end. `limit` applies only to the
     /// declared length: the caller must bound the total size.
-    pub async fn piece(
+    pub async fn next_chunk(
         &mut self,
         host: &Host,
         limit: u64,

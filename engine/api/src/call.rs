@@ -50,9 +50,9 @@ impl Call<'_> {
 
     /// Reads the body, up to the operation's limit.
     pub async fn read_body(&mut self) -> Result<Bytes, Problem> {
-        let taken = self.operation.request.as_ref();
+        let declared = self.operation.request.as_ref();
         let limits = &self.backend.limits;
-        let limit = taken.expect("the operation declares a body").limit;
+        let limit = declared.expect("the operation declares a body").limit;
         let limit = limit.of(limits) as usize;
         let timeout = limits.body_timeout;
         self.body.read(&self.backend.host, limit, timeout).await
@@ -228,7 +228,7 @@ mod tests {
 
     #[derive(Debug, Deserialize)]
     #[allow(dead_code, reason = "only what is refused is looked at")]
-    struct Whole {
+    struct Document {
         steps: Vec<Step>,
     }
 
@@ -254,8 +254,8 @@ mod tests {
             ),
             (r#"{"steps": ]"#, "expected value at line 1"),
         ] {
-            let refused = decode::<Whole>(body.as_bytes()).expect_err(body).detail;
-            assert!(refused.contains(message), "{body}: {refused}");
+            let detail = decode::<Document>(body.as_bytes()).expect_err(body).detail;
+            assert!(detail.contains(message), "{body}: {detail}");
         }
     }
 }

@@ -1,6 +1,18 @@
 //! Deprecated aliases for released names, and traits that released types must keep.
 
+use crate::Backend;
+use crate::Problem;
+use crate::Upload;
+use crate::conditional::Conditions;
+use crate::conditional::EntityTag;
+use crate::conditional::Verdict;
+use crate::metrics::Metrics;
+use crate::page::Page;
 use crate::{ProblemKind, client::ClientError, table::Operation};
+use bytes::Bytes;
+use holdfast_host::Host;
+use holdfast_tables::CallError;
+use std::time::Duration;
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `GroupCreator`")]
@@ -12,11 +24,23 @@ pub use crate::typed::RequestContext as Asked;
 
 pub(crate) mod backend_aliases {
     #[doc(hidden)]
+    #[deprecated(note = "renamed to `CommandResult`")]
+    pub use crate::backend::CommandResult as Carried;
+
+    #[doc(hidden)]
     #[deprecated(note = "renamed to `to_problem`")]
     pub use crate::backend::to_problem as refusal;
 }
 
 pub(crate) mod typed_aliases {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `TypedResponse`")]
+    pub use crate::typed::TypedResponse as Answer;
+
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `HandlerFuture`")]
+    pub use crate::typed::HandlerFuture as Carrying;
+
     #[doc(hidden)]
     #[deprecated(note = "renamed to `RequestContext`")]
     pub use crate::typed::RequestContext as Asked;
@@ -100,4 +124,87 @@ macro_rules! released_config {
             }
         }
     };
+}
+
+pub(crate) mod client_aliases {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `RawResponse`")]
+    pub use crate::client::RawResponse as Answer;
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `TypedResponse`")]
+pub use crate::TypedResponse as Answer;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `HandlerFuture`")]
+pub use crate::HandlerFuture as Carrying;
+
+pub(crate) mod table_aliases {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `ResponseFuture`")]
+    pub use crate::table::ResponseFuture as Answering;
+
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `ParameterLocation`")]
+    pub use crate::table::ParameterLocation as Place;
+}
+
+pub(crate) mod idempotency_aliases {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `SavedResponse`")]
+    pub use crate::idempotency::SavedResponse as SavedAnswer;
+}
+
+impl Backend {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `not_applied`")]
+    pub fn not_carried_out(&self, error: CallError) -> Problem {
+        self.not_applied(error)
+    }
+}
+
+impl Upload {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `next_chunk`")]
+    pub async fn piece(
+        &mut self,
+        host: &Host,
+        limit: u64,
+        timeout: Duration,
+    ) -> Result<Option<Bytes>, Problem> {
+        self.next_chunk(host, limit, timeout).await
+    }
+}
+
+impl Conditions {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `evaluate`")]
+    pub fn judge(&self, current: Option<&EntityTag>) -> Verdict {
+        self.evaluate(current)
+    }
+}
+
+impl Metrics {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `record_response`")]
+    pub fn answered(&self, route: &'static str, status: u16, elapsed: Duration) {
+        self.record_response(route, status, elapsed)
+    }
+}
+
+impl<T> Page<T> {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `response`")]
+    pub fn answer((items, next): (Vec<T>, Option<String>)) -> crate::TypedResponse<Page<T>> {
+        Self::response((items, next))
+    }
+}
+
+impl Operation {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `with_errors`")]
+    pub const fn refusing(self, rejections: &'static [&'static [crate::ProblemKind]]) -> Operation {
+        self.with_errors(rejections)
+    }
 }

@@ -102,7 +102,7 @@ impl Conditions {
     }
 
     /// Evaluates the conditions against `current` (§13.2.2), for a read or for a change to a locked resource.
-    pub fn judge(&self, current: Option<&EntityTag>) -> Verdict {
+    pub fn evaluate(&self, current: Option<&EntityTag>) -> Verdict {
         let names = |tags: &Tags, same: fn(&EntityTag, &EntityTag) -> bool| match (tags, current) {
             (_, None) => false,
             (Tags::Any, Some(_)) => true,
@@ -206,11 +206,11 @@ mod tests {
     fn check(if_match: &[&str], if_none_match: &[&str], current: Option<u64>, expected: Verdict) {
         let conditions = of(if_match, if_none_match).expect("well-formed");
         let current = current.map(EntityTag::of_version);
-        assert_eq!(conditions.judge(current.as_ref()), expected);
+        assert_eq!(conditions.evaluate(current.as_ref()), expected);
     }
 
     #[test]
-    fn conditions_are_judged_as_the_rfc_says() {
+    fn conditions_are_evaluated_as_the_rfc_says() {
         use Verdict::{Failed, NotModified, Proceed};
         check(&[], &[], None, Proceed);
         check(&["\"7\""], &[], Some(7), Proceed);
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn malformed_conditions_are_refused() {
+    fn malformed_conditions_are_rejected() {
         let long = vec!["\"1\""; MAX_TAGS + 1].join(",");
         for bad in [
             "",

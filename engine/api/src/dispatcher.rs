@@ -10,7 +10,7 @@ use crate::{
     rate::{RateLimiter, Standing},
     router::method_not_allowed,
     socket,
-    table::{Access, Answering, Call, Effect, Operation, Path},
+    table::{Access, Call, Effect, Operation, Path, ResponseFuture},
     telemetry::{SYSTEM, Served},
 };
 use holdfast_host::{BoxFuture, Moment};
@@ -49,7 +49,7 @@ pub struct Dispatcher {
 }
 
 impl Dispatcher {
-    async fn answer(
+    async fn respond(
         &self,
         found: Result<(&'static Path, PathValues), Problem>,
         body: &mut Upload,
@@ -128,7 +128,7 @@ impl Dispatcher {
     }
 
     /// Runs an operation, and adds it to the audit table if it is administrative.
-    fn run<'a>(&'a self, call: Call<'a>) -> Answering<'a> {
+    fn run<'a>(&'a self, call: Call<'a>) -> ResponseFuture<'a> {
         let (operation, log) = (call.operation, &self.backend.audit_log);
         if operation.effect == Effect::Read || !log.is_administrative(operation.id) {
             return (operation.run)(call);
@@ -149,7 +149,7 @@ impl Dispatcher {
 
     fn is_authenticated_by_handler(&self, operation: &Operation, headers: &HeaderMap) -> bool {
         let is_listed = |own: &socket::SocketAuthentication| own.0.contains(&operation.id);
-        socket::is_wanted(headers)
+        socket::is_requested(headers)
             && !headers.contains_key(header::AUTHORIZATION)
             && !headers.contains_key(auth::API_KEY_HEADER)
             && self.parts.get().is_some_and(is_listed)
@@ -263,7 +263,7 @@ impl Handler for Dispatcher {
                 let started_at = host.now();
                 let (uri, context) = (request.uri().clone(), trace_context(request.headers()));
                 let result = self.forward(handler, request, remote).await;
-                let response = result.unwrap_or_else(|problem| grpc::refused(&problem));
+                let response = result.unwrap_or_else(|problem| grpc::error_response(&problem));
                 // Only the etcd API has such handlers.
                 let served = Served {
                     path: uri.path(),
@@ -276,7 +276,7 @@ impl Handler for Dispatcher {
         }
         Box::pin(async move {
             auth::take_from_query(&mut request);
-            let switch = socket::asked(&mut request);
+            let switch = socket::prepare_upgrade(&mut request);
             let (head, body) = request.into_parts();
             // A gRPC call has no route, and a failed lookup is slow: it searches for a similar route to suggest.
             let route = (!grpc::is_call(&head.headers)).then(|| self.router.find(head.uri.path()));
@@ -300,7 +300,7 @@ impl Handler for Dispatcher {
             };
             let mut response = if let Some(found) = route {
                 let mut body = Upload::new(&head.headers, body);
-                let result = self.answer(found, &mut body, &mut guard).await;
+                let result = self.respond(found, &mut body, &mut guard).await;
                 let response = result.unwrap_or_else(|problem| {
                     problem.into_response_for(head.uri.path(), &head.headers)
                 });
@@ -312,10 +312,10 @@ impl Handler for Dispatcher {
                 response
             } else {
                 let result = self.call(body, &mut guard).await;
-                result.unwrap_or_else(|problem| grpc::refused(&problem))
+                result.unwrap_or_else(|problem| grpc::error_response(&problem))
             };
             if guard.actor != Actor::Anonymous {
-                let end = refused(self.backend.clone(), head.headers.clone());
+                let end = key_invalidated(self.backend.clone(), head.headers.clone());
                 response = response.map(|body| body.until(end));
             }
             if let Some(switch) = switch.filter(|_| response.status() == StatusCode::OK) {
@@ -323,7 +323,7 @@ impl Handler for Dispatcher {
                 let stops = self.backend.listeners.closing();
                 let scope = guard.operation.and_then(Operation::scope);
                 let switch = switch.for_service(scope.map_or("", Scope::area));
-                response = switch.answer(host, &head, response, timeout, stops);
+                response = switch.respond(host, &head, response, timeout, stops);
             }
             if head.method == Method::HEAD {
                 strip_body(&mut response);
@@ -343,8 +343,8 @@ impl Handler for Dispatcher {
                 headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
             }
             self.origins.allow(&head, headers);
-            let took = host.now().since(guard.started_at);
-            self.backend.metrics.answered(label, status, took);
+            let elapsed = host.now().since(guard.started_at);
+            self.backend.metrics.record_response(label, status, elapsed);
             self.backend
                 .metrics
                 .telemetry()
@@ -371,7 +371,7 @@ impl Handler for Dispatcher {
 const KEY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Completes when the API key in these headers is no longer valid.
-async fn refused(backend: Arc<Backend>, headers: HeaderMap) {
+async fn key_invalidated(backend: Arc<Backend>, headers: HeaderMap) {
     loop {
         backend.host.sleep(KEY_CHECK_INTERVAL).await;
         if let Err(problem) = backend.authenticator.identify(&headers).await
@@ -447,7 +447,10 @@ fn trace_context(headers: &HeaderMap) -> HeaderMap {
 
 impl Drop for AuditGuard<'_> {
     fn drop(&mut self) {
-        let Some(operation) = self.operation.filter(|one| one.effect == Effect::Change) else {
+        let Some(operation) = self
+            .operation
+            .filter(|operation| operation.effect == Effect::Change)
+        else {
             return;
         };
         let backend = &self.dispatcher.backend;

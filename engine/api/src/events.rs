@@ -144,17 +144,17 @@ impl EventSender {
         self.send_bytes(bytes.into()).await
     }
 
-    /// Awaits `what`, sending heartbeats in the meantime.
+    /// Awaits `future`, sending heartbeats in the meantime.
     ///
     /// # Errors
-    /// [`Gone`] if the client disconnects first; `what` is dropped.
-    pub async fn wait_for<F: Future>(&mut self, what: F) -> Result<F::Output, Gone> {
-        let mut what = pin!(what);
+    /// [`Gone`] if the client disconnects first; `future` is dropped.
+    pub async fn wait_for<F: Future>(&mut self, future: F) -> Result<F::Output, Gone> {
+        let mut future = pin!(future);
         loop {
             let quiet = self.host.now().since(self.sent_at);
             let left = self.options.heartbeat.saturating_sub(quiet);
             let closed = self.chunks.closed();
-            match first(closed, self.host.timeout(left, what.as_mut())).await {
+            match first(closed, self.host.timeout(left, future.as_mut())).await {
                 First::One(()) => return Err(Gone),
                 First::Other(Ok(output)) => return Ok(output),
                 First::Other(Err(_)) => self.send_bytes(SIGN_OF_LIFE).await?,

@@ -123,10 +123,10 @@ impl Found<'_> {
     /// Runs a call, enforcing the client's deadline.
     pub async fn call(&self, host: &Host, request: Request<MeteredBody>) -> Response<ReplyBody> {
         let deadline = timeout(request.headers());
-        let answer = (self.run)(request.map(Body::new));
+        let future = (self.run)(request.map(Body::new));
         let response = match deadline {
-            None => answer.await,
-            Some(time) => host.timeout(time, answer).await.unwrap_or_else(|_| {
+            None => future.await,
+            Some(time) => host.timeout(time, future).await.unwrap_or_else(|_| {
                 Status::new(Code::DeadlineExceeded, "deadline exceeded").into_http()
             }),
         };
@@ -151,7 +151,7 @@ pub fn timeout(headers: &HeaderMap) -> Option<Duration> {
 }
 
 /// Converts a problem into a gRPC response: HTTP status 200, with the gRPC code in a header.
-pub(crate) fn refused(problem: &Problem) -> Response<ReplyBody> {
+pub(crate) fn error_response(problem: &Problem) -> Response<ReplyBody> {
     status(problem).into_http().map(ReplyBody::Grpc)
 }
 

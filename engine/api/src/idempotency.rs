@@ -10,6 +10,8 @@ use http::{HeaderMap, Method};
 use ring::digest::{Context, SHA256};
 use serde::{Deserialize, Serialize};
 
+pub use crate::compat::idempotency_aliases::*;
+
 /// The header's name.
 pub const IDEMPOTENCY_KEY_HEADER: &str = "idempotency-key";
 /// The header that marks a replayed response to a request already executed with this key.
@@ -108,12 +110,12 @@ pub struct Remembered {
     /// The request's fingerprint.
     pub fingerprint: Fingerprint,
     /// The response; `None` while the request is in progress.
-    pub answer: Option<SavedAnswer>,
+    pub answer: Option<SavedResponse>,
 }
 
 /// A response saved for replay.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SavedAnswer {
+pub struct SavedResponse {
     /// The HTTP status.
     pub status: u16,
     /// The JSON body.
@@ -126,7 +128,7 @@ pub enum Admission<'a> {
     /// Execute the request and record it.
     CarryOut,
     /// Return the saved response.
-    Replay(&'a SavedAnswer),
+    Replay(&'a SavedResponse),
 }
 
 /// Decides how to handle a request, given the record stored under its key.
@@ -148,9 +150,9 @@ pub fn admit(
             "a request with this Idempotency-Key is still in progress; retry later",
         )),
         Some(Remembered {
-            answer: Some(answer),
+            answer: Some(response),
             ..
-        }) => Ok(Admission::Replay(answer)),
+        }) => Ok(Admission::Replay(response)),
     }
 }
 
@@ -209,34 +211,34 @@ mod tests {
     }
 
     #[test]
-    fn a_retry_is_answered_as_before_and_another_request_is_refused() {
-        let one = Fingerprint::of(&Method::POST, "/a", b"1");
+    fn a_retry_gets_the_same_response_and_another_request_is_rejected() {
+        let fingerprint = Fingerprint::of(&Method::POST, "/a", b"1");
         for other in [
             Fingerprint::of(&Method::PUT, "/a", b"1"),
             Fingerprint::of(&Method::POST, "/a1", b""),
             Fingerprint::of(&Method::POST, "/a", b"2"),
             Fingerprint::of(&Method::POST, "/", b"a1"),
         ] {
-            assert_ne!(one, other);
+            assert_ne!(fingerprint, other);
         }
-        assert_eq!(admit(None, one), Ok(Admission::CarryOut));
+        assert_eq!(admit(None, fingerprint), Ok(Admission::CarryOut));
         let mut remembered = Remembered {
-            fingerprint: one,
+            fingerprint,
             answer: None,
         };
         let kind = |result: Result<Admission<'_>, Problem>| result.expect_err("refused").kind;
         assert_eq!(
-            kind(admit(Some(&remembered), one)),
+            kind(admit(Some(&remembered), fingerprint)),
             ProblemKind::IdempotencyInProgress
         );
-        let answer = SavedAnswer {
+        let response = SavedResponse {
             status: 201,
             body: b"{}".to_vec(),
         };
-        remembered.answer = Some(answer.clone());
+        remembered.answer = Some(response.clone());
         assert_eq!(
-            admit(Some(&remembered), one),
-            Ok(Admission::Replay(&answer))
+            admit(Some(&remembered), fingerprint),
+            Ok(Admission::Replay(&response))
         );
         let other = Fingerprint::of(&Method::POST, "/b", b"1");
         assert_eq!(

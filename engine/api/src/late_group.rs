@@ -2,7 +2,7 @@
 
 use crate::{
     Backend, Consistency, DiskGroup, Problem, ProblemKind,
-    backend::{Carried, unread},
+    backend::{CommandResult, unread},
 };
 use bytes::Bytes;
 use holdfast_host::{BoxFuture, Execution, Host};
@@ -105,7 +105,7 @@ impl LateGroup {
             .call(&backend.host, consistency, call)
             .await?
             .transpose();
-        let found = found.map_err(|error| backend.not_carried_out(CallError::Database(error)))?;
+        let found = found.map_err(|error| backend.not_applied(CallError::Database(error)))?;
         Ok(found.unwrap_or_default())
     }
 
@@ -115,14 +115,14 @@ impl LateGroup {
         backend: &Backend,
         caller: Option<Caller>,
         command: &V::Command,
-    ) -> Result<Carried<V>, Problem> {
+    ) -> Result<CommandResult<V>, Problem> {
         self.check()?;
         backend.begin_proposal()?;
         self.founder.found().await?;
         let replica = self.group.replica(&backend.host).await.map_err(unread)?;
         let tables = TablesHandle::new(replica, watch::channel(0).1);
         let proposed = tables.propose::<V>(caller, command).await;
-        proposed.map_err(|error| backend.not_carried_out(error))
+        proposed.map_err(|error| backend.not_applied(error))
     }
 
     /// Replicates a command and returns its outcome. Creates the group if necessary.

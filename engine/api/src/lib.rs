@@ -84,10 +84,10 @@ pub use request_id::{REQUEST_ID_HEADER, RequestIds};
 pub use router::{PathValues, Router};
 pub use scope::{Grant, Grants, Scope, UnknownScope};
 pub use server::{Handler, HttpLimits, Server, ServerStats};
-pub use socket::{Socket, SocketAuthentication, is_wanted as wants_socket};
+pub use socket::{Socket, SocketAuthentication, is_requested as wants_socket};
 pub use time::{http_date, parse_rfc3339, rfc3339};
 #[doc(hidden)]
 pub use tls::ClientName;
 pub use tls::{Acceptor, TlsAcceptor, TlsConnector, TlsError};
-pub use typed::{Answer, Carrying, HandlerResult, RequestContext, Typed};
+pub use typed::{HandlerFuture, HandlerResult, RequestContext, Typed, TypedResponse};
 pub use value::Value;

@@ -65,7 +65,7 @@ impl<'de> Deserializer<'de> for Members {
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Malformed> {
         let members = self.from_path.into_iter().chain(self.from_query);
-        let members = members.map(|one| (one.name.clone(), one));
+        let members = members.map(|member| (member.name.clone(), member));
         visitor.visit_map(MapDeserializer::new(members))
     }
 
@@ -75,7 +75,7 @@ impl<'de> Deserializer<'de> for Members {
         fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Malformed> {
-        let is_named = |field: &&&str| self.from_path.iter().any(|one| one.name == ***field);
+        let is_named = |field: &&&str| self.from_path.iter().any(|member| member.name == ***field);
         let known: Vec<&str> = fields
             .iter()
             .filter(|field| !is_named(field))
@@ -85,7 +85,7 @@ impl<'de> Deserializer<'de> for Members {
         let unknown = self
             .from_query
             .iter()
-            .find(|one| !known.contains(&&*one.name));
+            .find(|member| !known.contains(&&*member.name));
         if let Some(Member { name, .. }) = unknown {
             return Err(Malformed(unknown_parameter(name, &known)));
         }
@@ -119,14 +119,16 @@ impl Member {
         }
     }
 
-    fn must_be(&self, what: &str) -> Malformed {
+    fn must_be(&self, expected: &str) -> Malformed {
         let Member {
             name,
             text,
             location,
         } = self;
         let start: String = text.chars().take(60).collect();
-        Malformed(format!("{location} `{name}` must be {what}, not `{start}`"))
+        Malformed(format!(
+            "{location} `{name}` must be {expected}, not `{start}`"
+        ))
     }
 }
 
@@ -211,7 +213,7 @@ mod tests {
 
     #[derive(Debug, PartialEq, Deserialize)]
     #[serde(deny_unknown_fields)]
-    struct Asked {
+    struct Parameters {
         id: String,
         #[serde(default)]
         limit: u64,
@@ -222,7 +224,7 @@ mod tests {
         consistency: Consistency,
     }
 
-    fn read(query: &str) -> Result<Asked, String> {
+    fn read(query: &str) -> Result<Parameters, String> {
         let query = Query::parse(Some(query)).expect("a query");
         let from_path = vec![("id".to_owned(), Bytes::from("7"))];
         decode(from_path, query).map_err(|problem| problem.detail)
@@ -232,14 +234,14 @@ mod tests {
     fn consumed_parameters_are_listed_as_supported() {
         let mut query = Query::parse(Some("nonsense")).expect("a query");
         assert_eq!(query.bytes("w"), None);
-        let error = decode::<Asked>(Vec::new(), query).expect_err("it is unknown");
+        let error = decode::<Parameters>(Vec::new(), query).expect_err("it is unknown");
         assert!(error.detail.ends_with("consistency, w)"), "{error:?}");
     }
 
     #[test]
     fn text_is_read_as_what_is_expected() {
         let all = read("limit=3&only&from=9&consistency=stale");
-        let expected = Asked {
+        let expected = Parameters {
             id: "7".to_owned(),
             limit: 3,
             only: true,
@@ -251,7 +253,7 @@ mod tests {
             read("").map(|request| (request.limit, request.from)),
             Ok((0, None))
         );
-        for (query, told) in [
+        for (query, message) in [
             (
                 "limit=x",
                 "query parameter `limit` must be a whole number, not `x`",
@@ -270,8 +272,8 @@ mod tests {
             ("only=%ff", "is not valid UTF-8"),
             ("id=8", "unknown query parameter `id`"),
         ] {
-            let refused = read(query).expect_err(query);
-            assert!(refused.contains(told), "{query}: {refused}");
+            let error = read(query).expect_err(query);
+            assert!(error.contains(message), "{query}: {error}");
         }
     }
 
@@ -279,7 +281,7 @@ mod tests {
         #[test]
         fn no_query_makes_the_reader_panic(query in "(limit|only|from|consistency|id|x)=[%a-z0-9&=\\PC]{0,30}") {
             if let Ok(query) = Query::parse(Some(&query)) {
-                let _ = decode::<Asked>(Vec::new(), query);
+                let _ = decode::<Parameters>(Vec::new(), query);
             }
         }
     }

@@ -43,7 +43,7 @@ impl Metrics {
     }
 
     /// Records a completed request.
-    pub fn answered(&self, route: &'static str, status: u16, took: Duration) {
+    pub fn record_response(&self, route: &'static str, status: u16, elapsed: Duration) {
         *self
             .requests
             .lock()
@@ -57,7 +57,7 @@ impl Metrics {
             .entry(route)
             .or_default()
             .clone();
-        latencies.observe(took);
+        latencies.observe(elapsed);
     }
 
     /// Writes the metrics to `page`.
@@ -213,8 +213,8 @@ mod tests {
     #[test]
     fn a_page_reads_as_prometheus_expects() {
         let metrics = Metrics::default();
-        metrics.answered("status", 200, Duration::from_millis(1));
-        metrics.answered("status", 200, Duration::from_secs(60));
+        metrics.record_response("status", 200, Duration::from_millis(1));
+        metrics.record_response("status", 200, Duration::from_secs(60));
         let mut page = Page::new();
         metrics.write(&mut page);
         page.family("holdfast_role", Kind::Gauge, "What it is.");

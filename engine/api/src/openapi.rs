@@ -4,7 +4,10 @@
 
 use crate::{
     ProblemKind,
-    table::{Caching, Content, Effect, Kind, Operation, Parameter, Path, Place, SchemaOf, Service},
+    table::{
+        Caching, Content, Effect, Kind, Operation, Parameter, ParameterLocation, Path, SchemaOf,
+        Service,
+    },
 };
 use schemars::{
     JsonSchema, Schema, SchemaGenerator,
@@ -99,7 +102,7 @@ pub fn open_to_all(mut document: Value) -> Value {
 /// in both gets its request schema.
 struct Derive {
     requests: SchemaGenerator,
-    answered: SchemaGenerator,
+    responses: SchemaGenerator,
 }
 
 impl Derive {
@@ -114,12 +117,12 @@ impl Derive {
         };
         Derive {
             requests: generator(Contract::Deserialize),
-            answered: generator(Contract::Serialize),
+            responses: generator(Contract::Serialize),
         }
     }
 
     fn finish(mut self) -> Map<String, Value> {
-        let mut schemas = self.answered.take_definitions(true);
+        let mut schemas = self.responses.take_definitions(true);
         for (name, schema) in self.requests.take_definitions(true) {
             let known = schemas.insert(name.clone(), schema.clone());
             let known = known.as_ref().map(|known| &known["description"]);
@@ -148,10 +151,10 @@ impl Derive {
             join_lines(&mut member);
             // A query has no null: an absent value is simply omitted.
             if let Some(types) = member["type"].as_array().cloned()
-                && let [one, Value::String(null)] = &types[..]
+                && let [single, Value::String(null)] = &types[..]
                 && null == "null"
             {
-                member["type"] = one.clone();
+                member["type"] = single.clone();
             }
             let about = member
                 .as_object_mut()
@@ -180,7 +183,9 @@ fn join_lines(schema: &mut Value) {
     match schema {
         Value::Object(members) => {
             if let Some(Value::String(about)) = members.get_mut("description") {
-                let paragraphs = about.split("\n\n").map(|one| one.replace('\n', " "));
+                let paragraphs = about
+                    .split("\n\n")
+                    .map(|paragraph| paragraph.replace('\n', " "));
                 *about = paragraphs.collect::<Vec<_>>().join("\n\n");
             }
             members.values_mut().for_each(join_lines);
@@ -256,9 +261,9 @@ fn security(operation: &Operation) -> Value {
 fn parameters(parameters: &[Parameter]) -> Vec<Value> {
     let described = parameters.iter().map(|parameter| {
         let location = match parameter.place {
-            Place::Path => "path",
-            Place::Query => "query",
-            Place::Header => "header",
+            ParameterLocation::Path => "path",
+            ParameterLocation::Query => "query",
+            ParameterLocation::Header => "header",
         };
         let schema = match parameter.kind {
             Kind::Text => json!({"type": "string"}),
@@ -272,7 +277,7 @@ fn parameters(parameters: &[Parameter]) -> Vec<Value> {
         json!({
             "name": parameter.name,
             "in": location,
-            "required": parameter.place == Place::Path,
+            "required": parameter.place == ParameterLocation::Path,
             "description": parameter.about,
             "schema": schema,
         })
@@ -284,7 +289,7 @@ fn responses(operation: &Operation, derive: &mut Derive) -> Value {
     let reply = &operation.reply;
     let mut success = json!({"description": reply.about});
     if !matches!(reply.content, Content::Nothing) {
-        success["content"] = content(reply.content, &mut derive.answered);
+        success["content"] = content(reply.content, &mut derive.responses);
     }
     for (name, about) in reply.headers {
         success["headers"][name] = json!({"description": about, "schema": {"type": "string"}});

@@ -46,7 +46,7 @@ impl Origins {
         let origin = origins.next().filter(|_| origins.next().is_none())?;
         let text = origin.to_str().ok()?;
         let mut allowed = self.allowed.iter();
-        let is_allowed = allowed.any(|one| one == "*" || one.eq_ignore_ascii_case(text));
+        let is_allowed = allowed.any(|entry| entry == "*" || entry.eq_ignore_ascii_case(text));
         is_allowed.then(|| origin.clone())
     }
 
@@ -109,15 +109,15 @@ pub(crate) fn is_address(authority: &Authority) -> bool {
 
 /// Rejects a body whose content type is not JSON.
 pub fn check_json(head: &Parts) -> Result<(), Problem> {
-    let given = head.headers.get(header::CONTENT_TYPE);
-    let given = given.map_or("", |given| given.to_str().unwrap_or(""));
-    let media_type = given.split(';').next().unwrap_or("").trim();
+    let content_type = head.headers.get(header::CONTENT_TYPE);
+    let content_type = content_type.map_or("", |content_type| content_type.to_str().unwrap_or(""));
+    let media_type = content_type.split(';').next().unwrap_or("").trim();
     if media_type.eq_ignore_ascii_case("application/json") {
         return Ok(());
     }
     Err(Problem::new(
         ProblemKind::UnsupportedMediaType,
-        format!("the header Content-Type must be application/json, not `{given}`"),
+        format!("the header Content-Type must be application/json, not `{content_type}`"),
     ))
 }
 
@@ -125,7 +125,7 @@ pub fn check_json(head: &Parts) -> Result<(), Problem> {
 mod tests {
     use super::*;
 
-    fn asked(headers: &[(&str, &str)]) -> Result<(), Problem> {
+    fn check_headers(headers: &[(&str, &str)]) -> Result<(), Problem> {
         let mut request = http::Request::post("/v1/kv/txn");
         for (name, value) in headers {
             request = request.header(*name, *value);
@@ -145,11 +145,11 @@ mod tests {
             ("localhost:7480", "http://localhost:7480"),
             ("[::1]:7480", "http://[::1]:7480"),
         ] {
-            assert_eq!(asked(&[("host", host), ("origin", origin)]), Ok(()));
+            assert_eq!(check_headers(&[("host", host), ("origin", origin)]), Ok(()));
         }
-        assert_eq!(asked(&[("host", "anything")]), Ok(()));
+        assert_eq!(check_headers(&[("host", "anything")]), Ok(()));
         let listed = ("origin", "https://app.example");
-        assert_eq!(asked(&[("host", "node.example"), listed]), Ok(()));
+        assert_eq!(check_headers(&[("host", "node.example"), listed]), Ok(()));
         for (host, origin) in [
             ("127.0.0.1:7480", "null"),
             ("127.0.0.1:7480", ""),
@@ -159,12 +159,12 @@ mod tests {
             // A name that was made to lead to this node.
             ("evil.example:7480", "http://evil.example:7480"),
         ] {
-            let refused = asked(&[("host", host), ("origin", origin)]);
-            let kind = refused.expect_err(origin).kind;
+            let result = check_headers(&[("host", host), ("origin", origin)]);
+            let kind = result.expect_err(origin).kind;
             assert_eq!(kind, ProblemKind::ForeignOrigin);
         }
         let own = ("origin", "http://127.0.0.1:7480");
-        let twice = asked(&[("host", "127.0.0.1:7480"), own, own]);
+        let twice = check_headers(&[("host", "127.0.0.1:7480"), own, own]);
         assert!(twice.is_err(), "which one?");
     }
 }

@@ -71,8 +71,8 @@ pub struct Page<T> {
 
 impl<T> Page<T> {
     /// Builds a response from the items and the next cursor.
-    pub fn answer((items, next): (Vec<T>, Option<String>)) -> crate::Answer<Page<T>> {
-        crate::Answer::from(Page {
+    pub fn response((items, next): (Vec<T>, Option<String>)) -> crate::TypedResponse<Page<T>> {
+        crate::TypedResponse::from(Page {
             items,
             next: next.clone(),
         })
@@ -184,11 +184,11 @@ impl<P: Position> PageRequest<P> {
 /// Returns the `Link` header (RFC 8288) from the page at `uri` to the page at `cursor`.
 pub fn next_link(uri: &Uri, cursor: &str) -> HeaderValue {
     let query = uri.query().unwrap_or_default();
-    let kept = query
+    let retained = query
         .split('&')
         .filter(|parameter| !parameter.is_empty() && parameter.split('=').next() != Some("cursor"));
     let next = format!("cursor={cursor}");
-    let query: Vec<&str> = kept.chain([next.as_str()]).collect();
+    let query: Vec<&str> = retained.chain([next.as_str()]).collect();
     let link = format!("<{}?{}>; rel=\"next\"", uri.path(), query.join("&"));
     HeaderValue::from_str(&link).expect("a target and a cursor are ASCII")
 }
@@ -200,39 +200,39 @@ mod tests {
     use serde::Deserialize;
 
     #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-    struct Here {
+    struct KeyPosition {
         revision: u64,
         after: Vec<u8>,
     }
 
-    impl Position for Here {
+    impl Position for KeyPosition {
         const LIST: u8 = 200;
     }
 
     #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-    struct There(u64, Vec<u8>);
+    struct OtherPosition(u64, Vec<u8>);
 
-    impl Position for There {
+    impl Position for OtherPosition {
         const LIST: u8 = 201;
     }
 
-    fn page(query: &str) -> Result<PageRequest<Here>, Problem> {
+    fn page(query: &str) -> Result<PageRequest<KeyPosition>, Problem> {
         PageRequest::take(&mut Query::parse(Some(query)).expect("a query"), 100)
     }
 
     #[test]
-    fn a_cursor_leads_back_to_its_place_and_nowhere_else() {
-        let here = Here {
+    fn a_cursor_leads_back_to_its_position_and_nowhere_else() {
+        let position = KeyPosition {
             revision: 7,
             after: b"a/b".to_vec(),
         };
-        let cursor = here.to_cursor();
-        assert!(There::of_cursor(&cursor).is_err(), "another list's");
+        let cursor = position.to_cursor();
+        assert!(OtherPosition::of_cursor(&cursor).is_err(), "another list's");
         assert_eq!(
             page(&format!("cursor={cursor}&limit=5")),
             Ok(PageRequest {
                 limit: 5,
-                from: Some(here)
+                from: Some(position)
             })
         );
         for (query, limit) in [
@@ -247,7 +247,7 @@ mod tests {
             let mut bad = cursor.clone();
             let letter = if &bad[at..=at] == "A" { "B" } else { "A" };
             bad.replace_range(at..=at, letter);
-            let kind = Here::of_cursor(&bad).expect_err(&bad).kind;
+            let kind = KeyPosition::of_cursor(&bad).expect_err(&bad).kind;
             assert_eq!(kind, ProblemKind::InvalidCursor);
         }
         for bad in [
@@ -258,7 +258,7 @@ mod tests {
             &format!("{cursor}A"),
             &"A".repeat(MAX_LEN + 4),
         ] {
-            assert!(Here::of_cursor(bad).is_err(), "{bad}");
+            assert!(KeyPosition::of_cursor(bad).is_err(), "{bad}");
         }
     }
 
@@ -278,13 +278,13 @@ mod tests {
     proptest! {
         #[test]
         fn no_text_makes_the_reader_panic(text in "[A-Za-z0-9_=-]{0,60}\\PC{0,3}") {
-            prop_assert!(Here::of_cursor(&text).is_err());
+            prop_assert!(KeyPosition::of_cursor(&text).is_err());
         }
 
         #[test]
         fn every_position_survives(revision: u64, after in proptest::collection::vec(any::<u8>(), 0..60)) {
-            let here = Here { revision, after };
-            prop_assert_eq!(Here::of_cursor(&here.to_cursor()), Ok(here));
+            let position = KeyPosition { revision, after };
+            prop_assert_eq!(KeyPosition::of_cursor(&position.to_cursor()), Ok(position));
         }
     }
 }

@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn bad_percent_encoding_names_the_place() {
+    fn bad_percent_encoding_names_the_location() {
         assert_eq!(percent_decode("a%20b+c").expect("good"), "a b+c");
         assert_eq!(percent_decode("%fF%00").expect("good"), &[0xff, 0][..]);
         assert!(detail(percent_decode("ab%2")).contains("byte 2"));
@@ -197,8 +197,8 @@ mod tests {
         assert!(detail(query.number::<u64>("n")).contains("whole number"));
         assert!(detail(query.finish()).contains("`limti`"));
         assert!(detail(Query::parse(Some("a=1&a=2"))).contains("duplicate query parameter"));
-        let many: Vec<String> = (0..40).map(|n| format!("p{n}=")).collect();
-        assert!(detail(Query::parse(Some(&many.join("&")))).contains("more than"));
+        let parameters: Vec<String> = (0..40).map(|n| format!("p{n}=")).collect();
+        assert!(detail(Query::parse(Some(&parameters.join("&")))).contains("more than"));
     }
 
     proptest! {

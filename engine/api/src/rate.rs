@@ -226,9 +226,9 @@ mod tests {
                 let status = take();
                 assert_eq!((status.remaining, status.check()), (left, Ok(())));
             }
-            let refused = take();
-            assert_eq!(refused.retry_in, Some(Duration::from_millis(100)));
-            let problem = refused.check().expect_err("refused");
+            let rejected = take();
+            assert_eq!(rejected.retry_in, Some(Duration::from_millis(100)));
+            let problem = rejected.check().expect_err("refused");
             assert_eq!(problem.extra["retry_after_ms"], 100);
             assert!(
                 limiter.take(Actor::Anonymous, address(2)).check().is_ok(),
@@ -276,11 +276,11 @@ mod tests {
                 None,
                 "who was there before has a bucket of their own"
             );
-            let kept = || limiter.buckets.lock().expect("unpoisoned").full_at.len();
-            assert_eq!(kept(), MAX_CLIENTS + 1);
+            let bucket_count = || limiter.buckets.lock().expect("unpoisoned").full_at.len();
+            assert_eq!(bucket_count(), MAX_CLIENTS + 1);
             clock.0.fetch_add(11_000_000_000, Ordering::Relaxed);
             assert_eq!(take(MAX_CLIENTS), None);
-            assert_eq!(kept(), 1, "those that were full are forgotten");
+            assert_eq!(bucket_count(), 1, "those that were full are forgotten");
         });
     }
 

@@ -1,7 +1,7 @@
 //! The operations on the audit log and dead letters, shared by all table-backed services.
 
 use crate::{
-    Answer, HandlerResult, Problem, ProblemKind as P, RequestContext, Scope, Typed, Value,
+    HandlerResult, Problem, ProblemKind as P, RequestContext, Scope, Typed, TypedResponse, Value,
     admin_trail::AdminEntries,
     backend::READ,
     operations,
@@ -133,7 +133,7 @@ operations! {
             "List audit log entries, newest first",
             "A page of the audit log.",
         )
-        .refusing(&[&[P::InvalidCursor], READ]);
+        .with_errors(&[&[P::InvalidCursor], READ]);
 
     /// Lists dead letters.
     ListDeadLetters: ListRequest => DeadLettersReply, at "/v1/outbox/dead-letters", by list_dead_letters,
@@ -143,7 +143,7 @@ operations! {
             "List dead letters, newest first",
             "A page of dead letters.",
         )
-        .refusing(&[&[P::InvalidCursor], READ]);
+        .with_errors(&[&[P::InvalidCursor], READ]);
 
     /// Retries a dead letter.
     Revive: ReviveRequest => (), at "/v1/outbox/dead-letters/{id}/revive", by revive,
@@ -155,7 +155,7 @@ operations! {
             Reply::nothing("The action was requeued under a new id."),
         )
         .taking(&[])
-        .refusing(&[UNKEYED_COMMAND_ERRORS]);
+        .with_errors(&[UNKEYED_COMMAND_ERRORS]);
 }
 
 async fn list_audit(
@@ -183,7 +183,7 @@ async fn list_audit(
         entries: entries.collect(),
         next: next.clone(),
     };
-    Ok(Answer::from(reply).then(next))
+    Ok(TypedResponse::from(reply).then(next))
 }
 
 async fn list_dead_letters(
@@ -210,7 +210,7 @@ async fn list_dead_letters(
         letters: letters.collect(),
         next: next.clone(),
     };
-    Ok(Answer::from(reply).then(next))
+    Ok(TypedResponse::from(reply).then(next))
 }
 
 /// The errors of a command that takes no `Idempotency-Key`.
@@ -243,7 +243,7 @@ async fn revive(
     });
     context.backend.begin_proposal()?;
     let revived = context.backend.tables.revive(id, caller).await;
-    if !revived.map_err(|error| context.backend.not_carried_out(error))? {
+    if !revived.map_err(|error| context.backend.not_applied(error))? {
         let detail = format!("dead letter {id} not found");
         return Err(Problem::new(P::NotFound, detail));
     }

@@ -27,11 +27,11 @@ impl RequestIds {
     /// Returns the client's request id if it is safe to log (up to 64 letters, digits, `.`, `_` or `-`), and otherwise
     /// a new one.
     pub fn name(&self, headers: &HeaderMap) -> HeaderValue {
-        if let Some(given) = headers.get(REQUEST_ID_HEADER) {
-            let bytes = given.as_bytes();
+        if let Some(supplied) = headers.get(REQUEST_ID_HEADER) {
+            let bytes = supplied.as_bytes();
             let is_good = |byte: &u8| byte.is_ascii_alphanumeric() || b"._-".contains(byte);
             if (1..=MAX_LEN).contains(&bytes.len()) && bytes.iter().all(is_good) {
-                return given.clone();
+                return supplied.clone();
             }
         }
         let number = self.next.fetch_add(1, Ordering::Relaxed);

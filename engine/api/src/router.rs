@@ -36,7 +36,7 @@ impl PathValues {
     }
 
     pub(crate) fn find(&self, name: &str) -> Option<&Bytes> {
-        let (_, value) = self.0.iter().find(|(one, _)| *one == name)?;
+        let (_, value) = self.0.iter().find(|(key, _)| *key == name)?;
         Some(value)
     }
 }
@@ -101,7 +101,7 @@ impl Router {
         let segments: Vec<Segment> = inner.split('/').map(Segment::of).collect();
         let rest = segments
             .iter()
-            .position(|one| matches!(one, Segment::Rest(_)));
+            .position(|segment| matches!(segment, Segment::Rest(_)));
         assert!(
             rest.is_none_or(|at| at + 1 == segments.len()),
             "{template} has segments after its catch-all parameter"
@@ -227,10 +227,10 @@ fn matched<'p>(segments: &[Segment], path: &'p str) -> Option<RawValues<'p>> {
     let mut values = Vec::new();
     let mut left = Some(path.strip_prefix('/')?);
     for segment in segments {
-        let here = left?;
-        let (text, after) = match here.split_once('/') {
+        let remaining = left?;
+        let (text, after) = match remaining.split_once('/') {
             Some((text, after)) => (text, Some(after)),
-            None => (here, None),
+            None => (remaining, None),
         };
         match segment {
             Segment::Literal(literal) if *literal == text => {}
@@ -240,7 +240,7 @@ fn matched<'p>(segments: &[Segment], path: &'p str) -> Option<RawValues<'p>> {
             )),
             Segment::One(name) if !text.is_empty() => values.push((*name, text)),
             Segment::Rest(name) => {
-                values.push((*name, here));
+                values.push((*name, remaining));
                 return Some(values);
             }
             Segment::Literal(_) | Segment::One(_) => return None,
@@ -318,8 +318,8 @@ mod tests {
             ("", ProblemKind::UnknownRoute),
             ("*", ProblemKind::UnknownRoute),
         ] {
-            let refused = router.find(path).map(|(path, _)| path.template);
-            assert_eq!(refused.expect_err(path).kind, kind, "{path}");
+            let result = router.find(path).map(|(path, _)| path.template);
+            assert_eq!(result.expect_err(path).kind, kind, "{path}");
         }
     }
 
@@ -343,7 +343,7 @@ mod tests {
     #[test]
     fn what_says_more_goes_first() {
         let router = Router::new(&[&MADE_UP]);
-        for (asked, template, values) in [
+        for (target, template, values) in [
             ("/a/new", "/a/new", &[][..]),
             ("/a/n%65w", "/a/{id}", &[("id", "new")]),
             ("/a/7", "/a/{id}", &[("id", "7")]),
@@ -353,10 +353,10 @@ mod tests {
             ("/a/", "/a/{+rest}", &[("rest", "")]),
             ("/a//b", "/a/{+rest}", &[("rest", "/b")]),
         ] {
-            let (found, told) = router.find(asked).expect(asked);
-            assert_eq!(found.template, template, "{asked}");
+            let (found, captured) = router.find(target).expect(target);
+            assert_eq!(found.template, template, "{target}");
             let values: Vec<_> = values.iter().map(|(n, v)| (*n, Bytes::from(*v))).collect();
-            assert_eq!(told.0, values, "{asked}");
+            assert_eq!(captured.0, values, "{target}");
         }
     }
 
@@ -382,7 +382,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "duplicate route /a/{name}")]
-    fn a_table_that_contradicts_itself_is_refused() {
+    fn a_table_that_contradicts_itself_is_rejected() {
         Router::new(&[&TWICE]);
     }
 

@@ -83,11 +83,11 @@ pub struct Grant(String);
 /// The error for a grant that covers no known scope.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "`{given}` is not a valid scope; expected one of {known}, a wildcard such as kv:* or *:read, or * for everything. \
+    "`{input}` is not a valid scope; expected one of {known}, a wildcard such as kv:* or *:read, or * for everything. \
      A scope of kv, documents, search, columns, flags or models can end in a name prefix (without *), such as kv:read:app/"
 )]
 pub struct UnknownScope {
-    given: String,
+    input: String,
     known: String,
 }
 
@@ -182,7 +182,7 @@ impl Grant {
         match is_known && self.has_plain_prefix() {
             true => Ok(()),
             false => Err(UnknownScope {
-                given: self.0.chars().take(64).collect(),
+                input: self.0.chars().take(64).collect(),
                 known: known.iter().map(|s| s.0).collect::<Vec<_>>().join(", "),
             }),
         }
@@ -269,12 +269,14 @@ impl Grants {
 
     /// Returns the key prefixes for which `scope` is granted. An empty prefix means all keys.
     pub fn prefixes_for(&self, scope: Scope) -> impl Iterator<Item = &str> {
-        self.0.iter().filter_map(move |one| one.prefix_for(scope))
+        self.0
+            .iter()
+            .filter_map(move |grant| grant.prefix_for(scope))
     }
 
     /// Whether any grant [includes](Grant::includes) `grant`.
     pub fn include(&self, grant: &Grant) -> bool {
-        self.0.iter().any(|one| one.includes(grant))
+        self.0.iter().any(|own| own.includes(grant))
     }
 
     /// Whether there are no grants.
@@ -326,9 +328,9 @@ mod tests {
         let all = ["kv:read", "kv:write", "kv:*", "*:read", "admin", "*"];
         let included = |texts: &[&str]| {
             let own = grants(texts);
-            let one = |text: &&&str| own.include(&text.parse().expect("a scope"));
+            let is_included = |text: &&&str| own.include(&text.parse().expect("a scope"));
             all.iter()
-                .filter(one)
+                .filter(is_included)
                 .copied()
                 .collect::<Vec<_>>()
                 .join(" ")
@@ -358,19 +360,19 @@ mod tests {
             assert!(!includes(&own, more), "{more}");
         }
         assert!(includes(&grants(&["*:read"]), "kv:read:app/"));
-        for wrong in [
+        for invalid in [
             "kv:read:",
             "kv:read:app/*",
             "kv:reed:a",
             "links:read:a",
             "*:read:a",
         ] {
-            assert!(wrong.parse::<Grant>().is_err(), "{wrong}");
+            assert!(invalid.parse::<Grant>().is_err(), "{invalid}");
         }
     }
 
     #[test]
-    fn misspelt_scopes_are_refused() {
+    fn misspelt_scopes_are_rejected() {
         for text in [
             "", "kv", "kv:", "kv:reed", "KV:read", "k*:read", "*:", "**", "admin:*", "kv:read ",
         ] {

@@ -309,7 +309,7 @@ impl Connection {
         let request_seen = has_request.clone();
         let service = service_fn(move |request| {
             request_seen.store(true, Ordering::Relaxed);
-            answer(
+            respond(
                 host.clone(),
                 handler.clone(),
                 limits,
@@ -359,7 +359,7 @@ impl Connection {
             if grpc::is_call(request.headers()) {
                 tracker.allow_idling(GRPC_IDLE);
             }
-            let answer = answer(
+            let future = respond(
                 host.clone(),
                 handler.clone(),
                 limits,
@@ -368,7 +368,7 @@ impl Connection {
                 request,
             );
             async move {
-                let response = answer.await?;
+                let response = future.await?;
                 Ok::<_, Infallible>(response.map(|body| Watched::new(body, open)))
             }
         });
@@ -464,7 +464,7 @@ async fn first_bytes(stream: &mut Stream) -> std::io::Result<(bool, Bytes)> {
     Ok((read == HTTP2_PREFACE, read.freeze()))
 }
 
-async fn answer(
+async fn respond(
     host: Host,
     handler: Arc<dyn Handler>,
     limits: HttpLimits,

@@ -77,7 +77,7 @@ pub fn columns<T: serde::Serialize>(items: &[T], names: &[&str]) -> String {
             Value::Array(items) => items.iter().map(cell).collect::<Vec<_>>().join(" "),
             Value::Object(members) => members
                 .iter()
-                .map(|(name, one)| format!("{name}={}", cell(one)))
+                .map(|(name, member)| format!("{name}={}", cell(member)))
                 .collect::<Vec<_>>()
                 .join(" "),
             other => other.to_string(),
@@ -102,8 +102,8 @@ mod tests {
 
     #[test]
     fn a_reply_is_lines_and_a_page_is_rows() {
-        let one = json!({"expires_at": 7, "id": "a", "note": null, "scopes": ["x", "y"]});
-        assert_eq!(text(&one), "expires_at 7\nid         a\nscopes     x y\n");
+        let item = json!({"expires_at": 7, "id": "a", "note": null, "scopes": ["x", "y"]});
+        assert_eq!(text(&item), "expires_at 7\nid         a\nscopes     x y\n");
         let page = json!({"things": [{"id": "a", "size": 1}, {"id": "b", "size": 2}], "next": "c"});
         assert_eq!(text(&page), "a\t1\nb\t2\n");
         assert_eq!(text(&Value::Null), "done\n");

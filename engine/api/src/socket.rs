@@ -69,21 +69,21 @@ pub struct Switch {
 }
 
 /// Whether these headers request a WebSocket upgrade.
-pub fn is_wanted(headers: &HeaderMap) -> bool {
+pub fn is_requested(headers: &HeaderMap) -> bool {
     let has = |name, token: &str| {
         let value = headers.get(name).and_then(|value| value.to_str().ok());
         value.is_some_and(|value| {
             value
                 .split(',')
-                .any(|one| one.trim().eq_ignore_ascii_case(token))
+                .any(|item| item.trim().eq_ignore_ascii_case(token))
         })
     };
     has(header::UPGRADE, "websocket") && has(header::CONNECTION, "upgrade")
 }
 
 /// Prepares the upgrade, if the request asks for one.
-pub fn asked(request: &mut Request<Incoming>) -> Option<Switch> {
-    if !is_wanted(request.headers()) {
+pub fn prepare_upgrade(request: &mut Request<Incoming>) -> Option<Switch> {
+    if !is_requested(request.headers()) {
         return None;
     }
     let key = request.headers().get(header::SEC_WEBSOCKET_KEY)?;
@@ -101,7 +101,7 @@ impl Switch {
     }
 
     /// Upgrades the connection to a WebSocket and sends the response over it.
-    pub fn answer(
+    pub fn respond(
         self,
         host: &Host,
         head: &Parts,

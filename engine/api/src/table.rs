@@ -14,6 +14,8 @@ use http::{Method, Response, request};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde_json::Value;
 
+pub use crate::compat::table_aliases::*;
+
 /// A function that derives the schema of a type.
 pub type SchemaOf = fn(&mut SchemaGenerator) -> Schema;
 
@@ -134,15 +136,15 @@ pub const fn joined<const N: usize>(first: &[Path], second: &[Path]) -> [Path; N
 pub const fn one_path(paths: &[&'static str]) -> &'static str {
     let mut other = 1;
     while other < paths.len() {
-        let (one, another) = (paths[0].as_bytes(), paths[other].as_bytes());
+        let (first, another) = (paths[0].as_bytes(), paths[other].as_bytes());
         assert!(
-            one.len() == another.len(),
+            first.len() == another.len(),
             "operations on one line must have the same path"
         );
         let mut at = 0;
-        while at < one.len() {
+        while at < first.len() {
             assert!(
-                one[at] == another[at],
+                first[at] == another[at],
                 "operations on one line must have the same path"
             );
             at += 1;
@@ -262,7 +264,7 @@ pub struct Parameter {
     /// Its name.
     pub name: &'static str,
     /// Its location.
-    pub place: Place,
+    pub place: ParameterLocation,
     /// Its type.
     pub kind: Kind,
     /// A description for the OpenAPI document.
@@ -271,7 +273,7 @@ pub struct Parameter {
 
 /// The location of a parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum ParameterLocation {
     /// In the path.
     Path,
     /// In the query.
@@ -386,10 +388,10 @@ pub enum Caching {
 }
 
 /// The handler function of an operation.
-pub type Run = for<'a> fn(Call<'a>) -> Answering<'a>;
+pub type Run = for<'a> fn(Call<'a>) -> ResponseFuture<'a>;
 
 /// The future of a response.
-pub type Answering<'a> = BoxFuture<'a, Result<Response<ReplyBody>, Problem>>;
+pub type ResponseFuture<'a> = BoxFuture<'a, Result<Response<ReplyBody>, Problem>>;
 
 /// A routed request, as passed to the operation's handler.
 pub struct Call<'a> {
@@ -414,7 +416,7 @@ pub struct Call<'a> {
 impl Path {
     /// Whether the template has a parameter of this name.
     pub fn names(&self, parameter: &str) -> bool {
-        parameters_of(self.template).any(|one| one == parameter)
+        parameters_of(self.template).any(|name| name == parameter)
     }
 
     /// Returns the operation for `method`.
@@ -437,7 +439,7 @@ impl Path {
 /// Returns the names of a template's parameters.
 pub(crate) fn parameters_of(template: &str) -> impl Iterator<Item = &str> {
     let segments = template.split('/');
-    let inner = segments.filter_map(|one| one.strip_prefix('{')?.split_once('}'));
+    let inner = segments.filter_map(|segment| segment.strip_prefix('{')?.split_once('}'));
     inner.map(|(name, _)| name.trim_start_matches('+'))
 }
 
@@ -519,7 +521,7 @@ impl Parameter {
     pub const fn query(name: &'static str, kind: Kind, about: &'static str) -> Parameter {
         Parameter {
             name,
-            place: Place::Query,
+            place: ParameterLocation::Query,
             kind,
             about,
         }
@@ -529,7 +531,7 @@ impl Parameter {
     pub const fn header(name: &'static str, about: &'static str) -> Parameter {
         Parameter {
             name,
-            place: Place::Header,
+            place: ParameterLocation::Header,
             kind: Kind::Text,
             about,
         }

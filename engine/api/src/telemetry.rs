@@ -103,12 +103,12 @@ impl Telemetry {
 
     /// Records a request.
     pub fn record(&self, host: &Host, served: &Served<'_>) {
-        let took = host.now().since(served.started_at);
+        let elapsed = host.now().since(served.started_at);
         let traffic = {
             let mut services = self.services.lock().expect("no panic under this lock");
             services.entry(served.service).or_default().clone()
         };
-        traffic.latencies.observe(took);
+        traffic.latencies.observe(elapsed);
         traffic
             .request_bytes
             .fetch_add(served.request_bytes, Relaxed);
@@ -121,7 +121,7 @@ impl Telemetry {
             _ => 0,
         };
 
-        let is_slow = self.slow_after.is_some_and(|limit| took >= limit);
+        let is_slow = self.slow_after.is_some_and(|limit| elapsed >= limit);
         if !is_slow && self.exporter.is_none() {
             return;
         }
@@ -129,14 +129,14 @@ impl Telemetry {
         let exported = self
             .exporter
             .as_ref()
-            .and_then(|exporter| exporter.add(served, took, parent));
+            .and_then(|exporter| exporter.add(served, elapsed, parent));
         if is_slow {
             let trace = exported.or(parent.map(|parent| parent.trace));
-            self.log_slow(host.now(), served, took, trace);
+            self.log_slow(host.now(), served, elapsed, trace);
         }
     }
 
-    fn log_slow(&self, now: Moment, served: &Served<'_>, took: Duration, trace: Option<u128>) {
+    fn log_slow(&self, now: Moment, served: &Served<'_>, elapsed: Duration, trace: Option<u128>) {
         self.slow_requests.fetch_add(1, Relaxed);
         {
             let mut logged_at = self
@@ -154,7 +154,7 @@ impl Telemetry {
             operation = served.operation,
             resource = served.path,
             status = served.status,
-            took_ms = took.as_millis() as u64,
+            took_ms = elapsed.as_millis() as u64,
             request = served.request_id,
             trace = trace.map(|trace| format!("{trace:032x}")),
             "slow request"

@@ -3,7 +3,7 @@
 use crate::{
     Backend, Parts, Problem, Query, ReplyBody, Scope,
     auth::Identity,
-    backend::{COMMAND, Carried, READ},
+    backend::{COMMAND, CommandResult, READ},
     budget::Reservation,
     call::{cut, decode, json_reply, note_replay, read_json, reword_json_error, with_path},
     members,
@@ -54,14 +54,17 @@ pub trait Typed: Sized + 'static {
     }
 
     /// Handles a request.
-    fn carry_out(context: RequestContext<'_>, request: Self::Request) -> Carrying<'_, Self::Reply>;
+    fn carry_out(
+        context: RequestContext<'_>,
+        request: Self::Request,
+    ) -> HandlerFuture<'_, Self::Reply>;
 }
 
 /// The result of an operation's handler.
-pub type HandlerResult<T> = Result<Answer<T>, Problem>;
+pub type HandlerResult<T> = Result<TypedResponse<T>, Problem>;
 
 /// The future that a handler returns.
-pub type Carrying<'a, T> = BoxFuture<'a, Result<Answer<T>, Problem>>;
+pub type HandlerFuture<'a, T> = BoxFuture<'a, Result<TypedResponse<T>, Problem>>;
 
 /// Calls a handler for [`operations!`](crate::operations). The bound lets a closure infer the types of its parameters.
 #[doc(hidden)]
@@ -69,7 +72,7 @@ pub fn call_handler<'a, Q, R, F: Future<Output = HandlerResult<R>> + Send + 'a>(
     context: RequestContext<'a>,
     request: Q,
     handler: impl FnOnce(RequestContext<'a>, Q) -> F,
-) -> Carrying<'a, R> {
+) -> HandlerFuture<'a, R> {
     Box::pin(handler(context, request))
 }
 
@@ -137,7 +140,10 @@ impl<'a> RequestContext<'a> {
     ///
     /// # Panics
     /// Panics if the operation is a read.
-    pub async fn propose<V: Service>(&self, command: &V::Command) -> Result<Carried<V>, Problem> {
+    pub async fn propose<V: Service>(
+        &self,
+        command: &V::Command,
+    ) -> Result<CommandResult<V>, Problem> {
         let caller = self.caller.clone().expect("changes have a caller");
         self.backend.propose_to::<V>(caller, command).await
     }
@@ -150,7 +156,7 @@ impl<'a> RequestContext<'a> {
     pub async fn propose_part<V: Service>(
         &self,
         command: &V::Command,
-    ) -> Result<Carried<V>, Problem> {
+    ) -> Result<CommandResult<V>, Problem> {
         let caller = self.caller.clone().expect("changes have a caller");
         let caller = Caller {
             idempotency: None,
@@ -179,16 +185,16 @@ impl<'a> RequestContext<'a> {
 
 /// The response of a typed operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Answer<T> {
+pub struct TypedResponse<T> {
     reply: T,
     headers: Vec<(HeaderName, String)>,
     next: Option<String>,
     is_replayed: bool,
 }
 
-impl<T> From<T> for Answer<T> {
-    fn from(reply: T) -> Answer<T> {
-        Answer {
+impl<T> From<T> for TypedResponse<T> {
+    fn from(reply: T) -> TypedResponse<T> {
+        TypedResponse {
             reply,
             headers: Vec::new(),
             next: None,
@@ -197,7 +203,7 @@ impl<T> From<T> for Answer<T> {
     }
 }
 
-impl<T> Answer<T> {
+impl<T> TypedResponse<T> {
     /// Returns the response body, discarding the headers.
     pub fn into_reply(self) -> T {
         self.reply
@@ -336,7 +342,7 @@ impl Operation {
 
     /// Sets the possible errors, replacing the defaults for a read or change.
     #[must_use]
-    pub const fn refusing(
+    pub const fn with_errors(
         mut self,
         rejections: &'static [&'static [crate::ProblemKind]],
     ) -> Operation {
@@ -391,7 +397,7 @@ const fn types_of<T: Typed>() -> Types {
 /// Runs a typed operation.
 // This function is instantiated per operation, so all type-independent code is in other functions.
 pub async fn run<T: Typed>(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-    let Given { named, query, body } = given(T::PATH, &mut call).await?;
+    let RawRequest { named, query, body } = read_request(T::PATH, &mut call).await?;
     // With constant conditions, only one of the three decoders is compiled for a request.
     let request = if const { !has_body::<T>() } {
         members::decode(named, query)?
@@ -400,50 +406,53 @@ pub async fn run<T: Typed>(mut call: Call<'_>) -> Result<Response<ReplyBody>, Pr
     } else {
         decode(&body)?
     };
-    let answer = T::carry_out(asked(&mut call, &body)?, request).await?;
+    let output = T::carry_out(request_context(&mut call, &body)?, request).await?;
     let response = match call.operation.reply.status {
         204 => Response::new(ReplyBody::Full(None)),
-        _ => json_reply(&answer.reply),
+        _ => json_reply(&output.reply),
     };
-    let (headers, next) = (answer.headers, answer.next);
-    Ok(finish(&call, response, headers, next, answer.is_replayed))
+    let (headers, next) = (output.headers, output.next);
+    Ok(finish(&call, response, headers, next, output.is_replayed))
 }
 
 /// Decodes a request without a body, for a handler that builds its own response.
 pub async fn decode_request<'a, T: Typed>(
     call: &mut Call<'a>,
 ) -> Result<(RequestContext<'a>, T::Request), Problem> {
-    let Given { named, query, body } = given(T::PATH, call).await?;
-    Ok((asked(call, &body)?, members::decode(named, query)?))
+    let RawRequest { named, query, body } = read_request(T::PATH, call).await?;
+    Ok((
+        request_context(call, &body)?,
+        members::decode(named, query)?,
+    ))
 }
 
 /// Returns the context of a request whose handler decodes it itself.
 pub fn context_of<'a>(call: &mut Call<'a>) -> Result<RequestContext<'a>, Problem> {
-    asked(call, &Bytes::new())
+    request_context(call, &Bytes::new())
 }
 
 /// Runs an operation that has query parameters besides the fields of its request type. `options` consumes them.
 pub async fn run_with<'a, T: Typed, O>(
     mut call: Call<'a>,
     options: impl FnOnce(&mut Query) -> Result<O, Problem>,
-    handler: impl FnOnce(RequestContext<'a>, T::Request, O) -> Carrying<'a, T::Reply>,
+    handler: impl FnOnce(RequestContext<'a>, T::Request, O) -> HandlerFuture<'a, T::Reply>,
 ) -> Result<Response<ReplyBody>, Problem> {
     let mut query = Query::parse(call.head.uri.query())?;
     let options = options(&mut query)?;
-    let Given { named, query, body } = given_with(T::PATH, &mut call, query).await?;
+    let RawRequest { named, query, body } = given_with(T::PATH, &mut call, query).await?;
     let request = if const { has_body::<T>() } {
         read_joined(joined(named, &body)?)?
     } else {
         members::decode(named, query)?
     };
 
-    let answer = handler(asked(&mut call, &body)?, request, options).await?;
+    let output = handler(request_context(&mut call, &body)?, request, options).await?;
     let response = match call.operation.reply.status {
         204 => Response::new(ReplyBody::Full(None)),
-        _ => json_reply(&answer.reply),
+        _ => json_reply(&output.reply),
     };
-    let (headers, next) = (answer.headers, answer.next);
-    Ok(finish(&call, response, headers, next, answer.is_replayed))
+    let (headers, next) = (output.headers, output.next);
+    Ok(finish(&call, response, headers, next, output.is_replayed))
 }
 
 const fn has_body<T: Typed>() -> bool {
@@ -466,7 +475,7 @@ const fn has_parameters(template: &str) -> bool {
 }
 
 /// The undecoded fields of a request.
-struct Given {
+struct RawRequest {
     /// The path parameters.
     named: Vec<(String, Bytes)>,
     query: Query,
@@ -474,7 +483,7 @@ struct Given {
     body: Bytes,
 }
 
-async fn given(template: &str, call: &mut Call<'_>) -> Result<Given, Problem> {
+async fn read_request(template: &str, call: &mut Call<'_>) -> Result<RawRequest, Problem> {
     let query = Query::parse(call.head.uri.query())?;
     given_with(template, call, query).await
 }
@@ -483,17 +492,17 @@ async fn given_with(
     template: &str,
     call: &mut Call<'_>,
     mut query: Query,
-) -> Result<Given, Problem> {
+) -> Result<RawRequest, Problem> {
     let named = parameters_of(template).map(|name| (name.to_owned(), call.path.get(name)));
     let (named, mut body) = (named.collect(), Bytes::new());
     if call.operation.request.is_some() {
         std::mem::take(&mut query).finish()?;
         body = call.json_body().await?;
     }
-    Ok(Given { named, query, body })
+    Ok(RawRequest { named, query, body })
 }
 
-fn asked<'a>(call: &mut Call<'a>, body: &Bytes) -> Result<RequestContext<'a>, Problem> {
+fn request_context<'a>(call: &mut Call<'a>, body: &Bytes) -> Result<RequestContext<'a>, Problem> {
     let caller = match call.operation.effect {
         Effect::Change => Some(call.caller(body)?),
         Effect::Read => None,
@@ -668,7 +677,7 @@ mod tests {
         const PATH: &'static str = "/v1/things/{id}";
         const OPERATION: Operation =
             Operation::read::<Self>("thingsRead", Scope::KV_READ, "Read a thing", "It.");
-        fn carry_out(_: RequestContext<'_>, _: Thing) -> Carrying<'_, ()> {
+        fn carry_out(_: RequestContext<'_>, _: Thing) -> HandlerFuture<'_, ()> {
             Box::pin(async { Ok(().into()) })
         }
     }
@@ -685,7 +694,7 @@ mod tests {
             Reply::nothing("Done."),
         )
         .with_body::<Self>("What it is to be.");
-        fn carry_out(_: RequestContext<'_>, _: Thing) -> Carrying<'_, ()> {
+        fn carry_out(_: RequestContext<'_>, _: Thing) -> HandlerFuture<'_, ()> {
             Box::pin(async { Ok(().into()) })
         }
     }

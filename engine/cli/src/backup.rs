@@ -1,6 +1,6 @@
 use super::{Connection, Failure, finish, print_json, progress::Progress};
 use crate::os::{
-    Output, Place,
+    Destination, Output,
     files::{Draft, may_replace},
     s3::{self, ObjectDraft},
     stop_signal,
@@ -23,7 +23,7 @@ use std::{
 /// Idle timeout while a node copies its tables or verifies its files.
 const TIMEOUT: Duration = Duration::from_secs(600);
 /// Interval between progress lines.
-const TELL: Duration = Duration::from_secs(5);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Back up the data of all services from a running cluster to one file
 #[derive(Debug, Args)]
@@ -86,17 +86,17 @@ impl Sink {
 impl BackupSink for Sink {
     fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.bytes += bytes.len() as u64;
-        self.progress.tell(format_bytes(self.bytes));
+        self.progress.report(format_bytes(self.bytes));
         self.to.write(&self.encryption.update(bytes)?)
     }
 
-    fn begin_again(&mut self, why: &str) -> io::Result<bool> {
+    fn begin_again(&mut self, reason: &str) -> io::Result<bool> {
         match &mut self.to {
             To::File(draft) => draft.clear()?,
             To::Object(draft) => draft.clear(),
             To::Stream(_) => return Ok(false),
         }
-        eprintln!("restarting the backup: {why}");
+        eprintln!("restarting the backup: {reason}");
         self.bytes = 0;
         self.encryption = self.recipients.encrypt()?;
         Ok(true)
@@ -135,7 +135,7 @@ impl Backup {
             encryption: recipients.encrypt()?,
             recipients,
             bytes: 0,
-            progress: Progress::every(host, TELL),
+            progress: Progress::every(host, PROGRESS_INTERVAL),
         };
         let (head, bytes) = client
             .backup(query, &mut sink)
@@ -158,8 +158,8 @@ impl Backup {
             (false, _) => eprintln!("{line}"),
         }
         if !head.left_out.is_empty() && !self.partial {
-            let told = "the backup is incomplete. Take it from a node that runs all services, or pass --partial";
-            return Err(Failure::Incomplete(told.to_owned()));
+            let message = "the backup is incomplete. Take it from a node that runs all services, or pass --partial";
+            return Err(Failure::Incomplete(message.to_owned()));
         }
         Ok(())
     }
@@ -185,10 +185,10 @@ impl Backup {
             self.file.push(&name);
         }
         let opened = if !s3::is_url(&self.file) {
-            Place::find(&mut self.file, &name).and_then(|place| match place {
-                Place::File(path) if !may_replace(&path, magic) => Err(not_a_backup()),
-                Place::File(path) => Draft::begin(&path).map(To::File),
-                Place::Stream => Output::open(Some(&self.file)).map(To::Stream),
+            Destination::find(&mut self.file, &name).and_then(|destination| match destination {
+                Destination::File(path) if !may_replace(&path, magic) => Err(not_a_backup()),
+                Destination::File(path) => Draft::begin(&path).map(To::File),
+                Destination::Stream => Output::open(Some(&self.file)).map(To::Stream),
             })
         } else if may_replace(&self.file, magic) {
             ObjectDraft::begin(&self.file).map(To::Object)

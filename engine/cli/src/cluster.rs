@@ -110,10 +110,10 @@ impl Cluster {
 
 /// Runs a command.
 pub async fn run(host: Host, cluster: Cluster, connection: Connection) -> ExitCode {
-    finish(carry_out(&host, cluster, &connection).await)
+    finish(execute(&host, cluster, &connection).await)
 }
 
-async fn carry_out(host: &Host, cluster: Cluster, connection: &Connection) -> Result<(), Failure> {
+async fn execute(host: &Host, cluster: Cluster, connection: &Connection) -> Result<(), Failure> {
     match cluster {
         Cluster::Recover(recover) => return recover_for_owner(host, recover, connection).await,
         Cluster::Key(KeyFile { file }) => return write_key(host, &file),
@@ -286,9 +286,9 @@ async fn wait(
     let until = host
         .now()
         .saturating_add(connection.timeout.unwrap_or(super::TIMEOUT));
-    let mut tells = host.now().saturating_add(QUIET);
+    let mut next_report = host.now().saturating_add(QUIET);
     while reply.changing && host.now() < until {
-        if host.now() >= tells {
+        if host.now() >= next_report {
             let silent = reply.members.iter().filter(|m| m.answers == Some(false));
             let silent: Vec<String> = silent.map(|m| format!("node {}", m.node)).collect();
             match silent.is_empty() {
@@ -299,7 +299,7 @@ async fn wait(
                     silent.join(", ")
                 ),
             }
-            tells = until;
+            next_report = until;
         }
         host.sleep(LOOK_EVERY).await;
         if let Ok((_, newer)) = find_leader(client).await {
@@ -353,15 +353,15 @@ async fn recover_for_owner(
     recover: Recover,
     connection: &Connection,
 ) -> Result<(), Failure> {
-    let folder = recover.data.clone();
+    let directory = recover.data.clone();
     make_files_private();
     let recovered = recover_here(host, recover, connection).await;
     // `replica` was created by the node, regardless of who created the data directory.
-    let given = give_to_owner(&folder, &folder.join("replica"));
-    if let (Ok(()), Err(error)) = (&recovered, given) {
+    let chowned = give_to_owner(&directory, &directory.join("replica"));
+    if let (Ok(()), Err(error)) = (&recovered, chowned) {
         eprintln!(
             "warning: change the owner of everything in {} to the user who runs the node (chown -R): {error}",
-            folder.display()
+            directory.display()
         );
     }
     recovered

@@ -4,6 +4,7 @@
 
 pub mod backup;
 pub mod cluster;
+mod compat;
 pub mod operations;
 pub mod os;
 pub mod progress;
@@ -131,14 +132,16 @@ impl Connection {
         let mut endpoints = self.endpoints.clone();
         if endpoints.is_empty() {
             let listed = environment("HOLDFAST_ENDPOINT").unwrap_or_else(|| ENDPOINT.to_owned());
-            endpoints.extend(listed.split(',').map(|one| one.trim().to_owned()));
+            endpoints.extend(listed.split(',').map(|endpoint| endpoint.trim().to_owned()));
         }
         let ca_file = self.ca_file.clone();
         let ca_file = ca_file.or_else(|| environment("HOLDFAST_CA_FILE").map(PathBuf::from));
         for endpoint in &endpoints {
             check_endpoint(endpoint).map_err(Failure::Invalid)?;
         }
-        let secure = endpoints.iter().find(|one| one.starts_with("https://"));
+        let secure = endpoints
+            .iter()
+            .find(|endpoint| endpoint.starts_with("https://"));
         if let (Some(endpoint), None) = (secure, &ca_file) {
             // Retrying would not help.
             return Err(Failure::Client(ClientError::Unreachable {
@@ -154,7 +157,7 @@ impl Connection {
             None => timeout.min(config.attempt_timeout),
         };
         config.connect_timeout = timeout.min(config.connect_timeout);
-        config.on_delay = Some(tell_delay);
+        config.on_delay = Some(report_delay);
         config.api_key = self.api_key(host).await?;
         if let Some(file) = &ca_file {
             let roots = read_credential(host, file).await?;
@@ -206,11 +209,11 @@ pub async fn read_credential(host: &Host, file: &Path) -> Result<Vec<u8>, Failur
     read.map_err(Failure::Credential)
 }
 
-/// Reads a file of at most `most` bytes. The error names the file.
-pub async fn contents(host: &Host, file: &Path, most: u64) -> Result<Vec<u8>, String> {
+/// Reads a file of at most `limit` bytes. The error names the file.
+pub async fn contents(host: &Host, file: &Path, limit: u64) -> Result<Vec<u8>, String> {
     let fault = |error: io::Error| format!("{}: {error}", file.display());
     let path = without_parents(file).map_err(fault)?;
-    let read = move |disk: &mut dyn Disk| read_file(disk, &path, most);
+    let read = move |disk: &mut dyn Disk| read_file(disk, &path, limit);
     host.blocking(read).await.map_err(fault)
 }
 
@@ -242,7 +245,7 @@ impl From<io::Error> for Failure {
 }
 
 /// Reports that a request is still being retried, with a hint.
-fn tell_delay(error: &ClientError) {
+fn report_delay(error: &ClientError) {
     let hint = match error {
         // A TLS server's response to a plaintext request is not valid HTTP.
         error if error.to_string().contains("invalid HTTP version") => {

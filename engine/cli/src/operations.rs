@@ -41,7 +41,11 @@ struct Offered {
 
 fn offered(service: &'static Service) -> impl Iterator<Item = Offered> {
     let paths = service.paths.iter();
-    let all = paths.flat_map(|path| path.operations.iter().map(move |one| (path, one)));
+    let all = paths.flat_map(|path| {
+        path.operations
+            .iter()
+            .map(move |operation| (path, operation))
+    });
     all.filter_map(|(path, operation)| {
         let types = operation.types?;
         Some(Offered {
@@ -98,7 +102,7 @@ pub fn given(matches: &ArgMatches, services: &[&'static Service]) -> Option<Resu
     let (group, matches) = matches.subcommand()?;
     let (name, matches) = matches.subcommand()?;
     let service = services.iter().find(|service| service.name == group)?;
-    let operation = offered(service).find(|one| one.verb.name == name)?;
+    let operation = offered(service).find(|candidate| candidate.verb.name == name)?;
     let mut members = Map::new();
     let mut files = Vec::new();
     for argument in operation.arguments() {
@@ -127,12 +131,12 @@ pub fn given(matches: &ArgMatches, services: &[&'static Service]) -> Option<Resu
 
 /// Returns the flags of a service's command, for a hand-written command that takes the same request.
 pub fn flags_of(service: &'static Service, verb: &str, without: &[&str]) -> Vec<Flag> {
-    let operation = offered(service).find(|one| one.verb.name == verb);
+    let operation = offered(service).find(|candidate| candidate.verb.name == verb);
     let all = operation
         .expect("the service has this command")
         .arguments()
         .into_iter();
-    all.filter(|one| !without.contains(&one.member.as_str()))
+    all.filter(|candidate| !without.contains(&candidate.member.as_str()))
         .map(Flag)
         .collect()
 }
@@ -192,8 +196,8 @@ fn read_input(operation: &Offered, members: &mut Map<String, Value>) -> Result<(
 }
 
 /// Flattens list items given individually, as a JSON array, or wrapped in a request object.
-fn one_by_one(given: Vec<Value>, member: &str) -> Vec<Value> {
-    let items = given.into_iter().flat_map(|one| match one {
+fn one_by_one(values: Vec<Value>, member: &str) -> Vec<Value> {
+    let items = values.into_iter().flat_map(|value| match value {
         Value::Array(items) => items,
         Value::Object(mut request)
             if request.len() == 1 && request.get(member).is_some_and(Value::is_array) =>
@@ -220,7 +224,7 @@ impl Offered {
         let schema = (self.types.request)(&mut settings.into_generator());
         let required = schema.get("required").and_then(Value::as_array);
         let is_required =
-            |name: &str| required.is_some_and(|all| all.iter().any(|one| one == name));
+            |name: &str| required.is_some_and(|all| all.iter().any(|entry| entry == name));
         let members = schema.get("properties").and_then(Value::as_object);
         let members = members.into_iter().flatten();
         let members = members.filter(|(name, _)| !PAGING.contains(&name.as_str()));
@@ -237,7 +241,7 @@ impl Offered {
             })
             .collect();
         // Positional arguments come first: path parameters, then the others in declaration order.
-        let place = |argument: &Argument| {
+        let order = |argument: &Argument| {
             let in_path = match self.path.names(&argument.member) {
                 true => self.path.template.find(&argument.member),
                 false => None,
@@ -246,7 +250,7 @@ impl Offered {
             let declared = flags.position(|(member, _)| *member == argument.member);
             (in_path.is_none(), in_path, declared)
         };
-        arguments.sort_by_key(|argument| (argument.flag.is_some(), place(argument)));
+        arguments.sort_by_key(|argument| (argument.flag.is_some(), order(argument)));
         arguments
     }
 
@@ -330,9 +334,9 @@ impl Argument {
             return Ok(None);
         }
         let values: Vec<Value> = match kind(item) {
-            "integer" => self.given::<i64>(matches),
-            "string" => self.given::<String>(matches),
-            _ => self.given::<Value>(matches),
+            "integer" => self.values_of::<i64>(matches),
+            "string" => self.values_of::<String>(matches),
+            _ => self.values_of::<Value>(matches),
         };
         match is_repeated {
             true => Ok(Some(values.into())),
@@ -341,7 +345,7 @@ impl Argument {
         }
     }
 
-    fn given<T: Clone + Into<Value> + Send + Sync + 'static>(
+    fn values_of<T: Clone + Into<Value> + Send + Sync + 'static>(
         &self,
         matches: &ArgMatches,
     ) -> Vec<Value> {
@@ -352,7 +356,7 @@ impl Argument {
     /// Merges several objects into one.
     fn joined(&self, objects: Vec<Value>) -> Result<Value, String> {
         let mut all = Map::new();
-        let members = objects.into_iter().filter_map(|one| match one {
+        let members = objects.into_iter().filter_map(|value| match value {
             Value::Object(members) => Some(members),
             _ => None,
         });
@@ -369,14 +373,14 @@ impl Argument {
 /// Returns the non-null alternative of an optional value's schema.
 fn present(schema: &Value) -> &Value {
     let mut several = schema["anyOf"].as_array().into_iter().flatten();
-    let one = several.find(|one| one["type"] != "null");
-    one.unwrap_or(schema)
+    let variant = several.find(|variant| variant["type"] != "null");
+    variant.unwrap_or(schema)
 }
 
 /// Returns the type of a value, ignoring null.
 fn kind(schema: &Value) -> &str {
     match &schema["type"] {
-        Value::String(one) => one,
+        Value::String(name) => name,
         Value::Array(several) => {
             let mut names = several.iter().filter_map(Value::as_str);
             names.find(|name| *name != "null").unwrap_or_default()
@@ -430,9 +434,9 @@ fn any_pair(text: &str) -> Result<Value, String> {
 fn choices(schema: &Value) -> Vec<String> {
     let plain = schema["enum"].as_array().into_iter().flatten();
     let described = schema["oneOf"].as_array().into_iter().flatten();
-    let all = plain.chain(described.flat_map(|one| match &one["enum"] {
+    let all = plain.chain(described.flat_map(|variant| match &variant["enum"] {
         Value::Array(several) => several.iter().collect(),
-        _ => vec![&one["const"]],
+        _ => vec![&variant["const"]],
     }));
     all.filter_map(Value::as_str).map(str::to_owned).collect()
 }
@@ -468,8 +472,8 @@ fn document(text: &str) -> Result<Value, String> {
 }
 
 /// Sends the request to a node and prints the response.
-pub async fn run(host: Host, given: Given, connection: Connection) -> ExitCode {
-    finish(given.run(&host, &connection).await)
+pub async fn run(host: Host, invocation: Given, connection: Connection) -> ExitCode {
+    finish(invocation.run(&host, &connection).await)
 }
 
 impl Given {
@@ -495,8 +499,8 @@ impl Given {
         } = self.operation;
         let mut table = Table::new(&types.header());
         loop {
-            let asked = client.ask_at(path.template, operation, self.members.clone());
-            let reply: Value = asked.await.map_err(|error| self.worded(error))?;
+            let request = client.ask_at(path.template, operation, self.members.clone());
+            let reply: Value = request.await.map_err(|error| self.worded(error))?;
             let printed = match items(&reply) {
                 Some(items) if connection.json => items.iter().try_for_each(print_json),
                 _ if connection.json && reply.is_null() => print_json(&self.done()),

@@ -28,6 +28,8 @@ use tokio::{
 };
 use tracing_subscriber::{EnvFilter, fmt::writer::BoxMakeWriter};
 
+pub use crate::compat::os_aliases::*;
+
 /// Thread stack size, large enough for deeply nested SQL. Only touched pages use memory.
 const STACK_BYTES: usize = 32 << 20;
 
@@ -122,7 +124,7 @@ pub fn absolute(path: &Path) -> io::Result<PathBuf> {
 }
 
 /// Creates a temporary directory that is removed on drop. Use [`tempfile::TempDir::close`] to observe removal errors.
-pub fn scratch_folder() -> io::Result<tempfile::TempDir> {
+pub fn scratch_dir() -> io::Result<tempfile::TempDir> {
     tempfile::Builder::new().prefix("holdfast-").tempdir()
 }
 
@@ -186,23 +188,23 @@ pub fn save_input(path: &Path) -> io::Result<()> {
 }
 
 /// The kind of destination for a command's output file.
-pub enum Place {
+pub enum Destination {
     /// A regular file, which may not exist yet.
     File(PathBuf),
     /// A device or a pipe, written to directly.
     Stream,
 }
 
-impl Place {
+impl Destination {
     /// Classifies `path`, following symlinks. Appends `name` if it is a directory.
-    pub fn find(path: &mut PathBuf, name: &str) -> io::Result<Place> {
+    pub fn find(path: &mut PathBuf, name: &str) -> io::Result<Destination> {
         if path.is_dir() {
             path.push(name);
         }
         match path.metadata() {
-            Ok(found) if found.is_file() => path.canonicalize().map(Place::File),
-            Ok(_) => Ok(Place::Stream),
-            Err(_) => without_parents(path).map(Place::File),
+            Ok(found) if found.is_file() => path.canonicalize().map(Destination::File),
+            Ok(_) => Ok(Destination::Stream),
+            Err(_) => without_parents(path).map(Destination::File),
         }
     }
 }
@@ -217,8 +219,8 @@ pub fn copy_file(path: &Path, stream: Option<&Path>) -> io::Result<()> {
 /// Creates and fsyncs a file that only its owner can read. Fails with `AlreadyExists` if the file exists.
 pub fn write_secret(path: &Path, text: &str) -> io::Result<()> {
     let mut options = std::fs::OpenOptions::new();
-    let made = options.write(true).create_new(true).mode(0o600).open(path);
-    let written = made.and_then(|mut file| {
+    let created = options.write(true).create_new(true).mode(0o600).open(path);
+    let written = created.and_then(|mut file| {
         file.write_all(text.as_bytes())?;
         file.sync_all()
     });

@@ -21,7 +21,7 @@ pub async fn with_spinner<T>(message: String, work: impl Future<Output = T>) -> 
 pub struct Progress {
     host: Host,
     interval: Duration,
-    told_at: Moment,
+    reported_at: Moment,
 }
 
 impl Progress {
@@ -30,15 +30,15 @@ impl Progress {
         Progress {
             host: host.clone(),
             interval,
-            told_at: host.now(),
+            reported_at: host.now(),
         }
     }
 
     /// Prints `done` followed by "so far" if the interval has elapsed.
-    pub fn tell(&mut self, done: impl Display) {
+    pub fn report(&mut self, done: impl Display) {
         let now = self.host.now();
-        if now.since(self.told_at) >= self.interval {
-            self.told_at = now;
+        if now.since(self.reported_at) >= self.interval {
+            self.reported_at = now;
             eprintln!("{done} so far");
         }
     }

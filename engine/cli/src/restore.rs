@@ -158,10 +158,10 @@ impl Restore {
                 _ => format!("{name}: {error}. Nothing was changed"),
             })
         })?;
-        if let Some(folder) = &self.data {
-            keep_private(folder);
+        if let Some(directory) = &self.data {
+            keep_private(directory);
             // Only root can change ownership; any other user is assumed to run the node.
-            let _ = give_to_owner(folder, folder);
+            let _ = give_to_owner(directory, directory);
         }
         warn_of_gaps(&head);
         if reset.is_none() {
@@ -173,7 +173,7 @@ impl Restore {
         if let Some(reset) = &reset {
             print_reset(reset);
         }
-        self.tell(&head);
+        self.report(&head);
         Ok(())
     }
 
@@ -224,11 +224,11 @@ impl Restore {
     }
 
     fn target(&self, host: &Host) -> Result<Option<Target>, Failure> {
-        let Some(folder) = &self.data else {
+        let Some(directory) = &self.data else {
             return Ok(None);
         };
         Ok(Some(Target {
-            folder: without_parents(folder)?,
+            folder: without_parents(directory)?,
             node: self.peer_url.as_ref().map_or(self.id, |(id, _)| *id),
             cluster: self
                 .cluster_name
@@ -240,12 +240,12 @@ impl Restore {
         }))
     }
 
-    fn tell(&self, head: &Head) {
-        let Some(folder) = &self.data else {
+    fn report(&self, head: &Head) {
+        let Some(directory) = &self.data else {
             return println!("the backup is intact: {}", describe(head));
         };
         let name = self.cluster_name.as_ref().unwrap_or(&head.cluster);
-        let (data, cluster) = (quoted(&folder.to_string_lossy()), quoted(name));
+        let (data, cluster) = (quoted(&directory.to_string_lossy()), quoted(name));
         let mut command = format!(
             "engine serve --data {data} --id {} --cluster-name {cluster}",
             self.id

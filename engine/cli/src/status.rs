@@ -44,33 +44,33 @@ pub async fn run(host: Host, status: Status, connection: Connection) -> ExitCode
             return finish(Err(error.into()));
         }
     }
-    let mut answers = Vec::new();
+    let mut responses = Vec::new();
     for endpoint in client.endpoints() {
-        let answer = if status.digest {
+        let response = if status.digest {
             client.node_status_with_digest(endpoint).await
         } else {
             client.node_status(endpoint).await
         };
-        answers.push((endpoint.clone(), answer));
+        responses.push((endpoint.clone(), response));
     }
     let printed = if connection.json {
-        print_as_json(&answers)
+        print_as_json(&responses)
     } else {
-        print_table(&answers)
-            .and_then(|()| status.print_tasks(&answers))
-            .and_then(|()| print_alarms(&answers))
+        print_table(&responses)
+            .and_then(|()| status.print_tasks(&responses))
+            .and_then(|()| print_alarms(&responses))
     };
     if let Err(error) = printed {
         return finish(Err(Failure::Io(error)));
     }
-    finish(status.judge(answers))
+    finish(status.check(responses))
 }
 
 impl Status {
-    fn print_tasks(&self, answers: &Answers) -> io::Result<()> {
+    fn print_tasks(&self, responses: &Responses) -> io::Result<()> {
         let header = ["TASK", "NODE", "STATE", "RUNS", "LAST RUN", "RESULT"];
         let mut rows = vec![header.map(str::to_owned)];
-        for node in nodes(answers) {
+        for node in nodes(responses) {
             // One failure is normal during an election.
             for task in node
                 .tasks
@@ -100,32 +100,35 @@ impl Status {
         print_rows(&rows)
     }
 
-    fn judge(
+    fn check(
         &self,
-        answers: Vec<(String, Result<NodeStatus, ClientError>)>,
+        responses: Vec<(String, Result<NodeStatus, ClientError>)>,
     ) -> Result<(), Failure> {
-        let nodes: Vec<NodeStatus> = answers
+        let nodes: Vec<NodeStatus> = responses
             .into_iter()
-            .map(|(_, answer)| answer)
+            .map(|(_, response)| response)
             .collect::<Result<_, _>>()?;
         compare_digests(&nodes)?;
         let all: Vec<StatusReply> = nodes.into_iter().map(|node| node.status).collect();
         // A cluster that has always had one member has no data ID.
-        let is_alone = |status: &StatusReply| status.members.len() == 1 && status.leader.is_some();
+        let is_sole_member =
+            |status: &StatusReply| status.members.len() == 1 && status.leader.is_some();
         let known = || {
             all.iter()
-                .filter(|status| !status.data_id.is_empty() || is_alone(status))
+                .filter(|status| !status.data_id.is_empty() || is_sole_member(status))
         };
-        let is_split = |one: &StatusReply| {
-            known().any(|other| other.cluster_id == one.cluster_id && other.data_id != one.data_id)
+        let is_split = |status: &StatusReply| {
+            known().any(|other| {
+                other.cluster_id == status.cluster_id && other.data_id != status.data_id
+            })
         };
         if known().any(is_split) {
-            let why = "these nodes belong to different clusters of the same name, which do not see each other's writes. After a \
+            let reason = "these nodes belong to different clusters of the same name, which do not see each other's writes. After a \
              restore, stop the members of the old cluster";
             if self.ready || self.healthy {
-                return Err(Failure::Incomplete(why.to_owned()));
+                return Err(Failure::Incomplete(reason.to_owned()));
             }
-            eprintln!("warning: {why}");
+            eprintln!("warning: {reason}");
         }
         let fails = |alarm: &Alarm| {
             self.healthy || self.digest && DATA_ALARMS.contains(&alarm.name.as_str())
@@ -179,17 +182,17 @@ fn compare_digests(nodes: &[NodeStatus]) -> Result<(), Failure> {
     Ok(())
 }
 
-type Answers = [(String, Result<NodeStatus, ClientError>)];
+type Responses = [(String, Result<NodeStatus, ClientError>)];
 
-fn nodes(answers: &Answers) -> impl Iterator<Item = &NodeStatus> {
-    answers
+fn nodes(responses: &Responses) -> impl Iterator<Item = &NodeStatus> {
+    responses
         .iter()
-        .filter_map(|(_, answer)| answer.as_ref().ok())
+        .filter_map(|(_, response)| response.as_ref().ok())
 }
 
-fn print_as_json(answers: &Answers) -> io::Result<()> {
-    for (endpoint, answer) in answers {
-        match answer {
+fn print_as_json(responses: &Responses) -> io::Result<()> {
+    for (endpoint, response) in responses {
+        match response {
             Ok(status) => print_json(&serde_json::json!({"endpoint": endpoint, "status": status}))?,
             Err(error) => {
                 print_json(&serde_json::json!({"endpoint": endpoint, "error": error.to_string()}))?
@@ -199,14 +202,14 @@ fn print_as_json(answers: &Answers) -> io::Result<()> {
     Ok(())
 }
 
-fn print_table(answers: &Answers) -> io::Result<()> {
+fn print_table(responses: &Responses) -> io::Result<()> {
     let header = [
         "ENDPOINT", "NODE", "ROLE", "TERM", "LEADER", "COMMIT", "APPLIED", "REVISION", "KEYS",
         "DIGEST",
     ];
     let mut rows = vec![header.map(str::to_owned)];
-    for (endpoint, answer) in answers {
-        let status = match answer {
+    for (endpoint, response) in responses {
+        let status = match response {
             Ok(node) => &node.status,
             Err(error) => {
                 let mut row = [const { String::new() }; 10];
@@ -238,7 +241,7 @@ fn print_table(answers: &Answers) -> io::Result<()> {
         ]);
     }
     print_rows(&rows)?;
-    let groups: Vec<_> = nodes(answers)
+    let groups: Vec<_> = nodes(responses)
         .map(|node| &node.status)
         .flat_map(|status| status.groups.iter().map(|group| (status.node, group)))
         .collect();
@@ -271,8 +274,8 @@ fn print_table(answers: &Answers) -> io::Result<()> {
     Ok(())
 }
 
-fn print_alarms(answers: &Answers) -> io::Result<()> {
-    for status in nodes(answers).map(|node| &node.status) {
+fn print_alarms(responses: &Responses) -> io::Result<()> {
+    for status in nodes(responses).map(|node| &node.status) {
         for alarm in &status.alarms {
             writeln!(
                 io::stdout(),

@@ -16,8 +16,8 @@ const MAX_FILE_BYTES: u64 = 512 << 20;
 const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Returns a failure prefixed with the file name.
-pub fn about(file: &Path, why: impl std::fmt::Display) -> Failure {
-    Failure::Incomplete(format!("{}: {why}", file.display()))
+pub fn about(file: &Path, reason: impl std::fmt::Display) -> Failure {
+    Failure::Incomplete(format!("{}: {reason}", file.display()))
 }
 
 /// Posts a file with the parameters that have a value. The request is idempotent.
@@ -41,10 +41,10 @@ pub async fn post<T: DeserializeOwned>(
     path: &str,
     parameters: &[(&str, Option<&str>)],
 ) -> Result<T, Failure> {
-    let given = parameters.iter().filter_map(|(name, value)| {
+    let pairs = parameters.iter().filter_map(|(name, value)| {
         Some(format!("{name}={}", percent_encode((*value)?.as_bytes())))
     });
-    let target = format!("{path}?{}", given.collect::<Vec<_>>().join("&"));
+    let target = format!("{path}?{}", pairs.collect::<Vec<_>>().join("&"));
     let call = Call {
         body: Bytes::from(bytes).into(),
         headers: Vec::from_iter(

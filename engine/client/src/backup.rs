@@ -112,8 +112,8 @@ impl Client {
                 }
                 Ok(Some(Ok(frame))) => frame.into_data().unwrap_or_default(),
                 Ok(None) => {
-                    let whole = decoder.finish().ok().and_then(|bytes| Some((head?, bytes)));
-                    return Ok(whole.ok_or_else(|| "the transfer ended prematurely".to_owned()));
+                    let complete = decoder.finish().ok().and_then(|bytes| Some((head?, bytes)));
+                    return Ok(complete.ok_or_else(|| "the transfer ended prematurely".to_owned()));
                 }
             };
             decoder.feed(&chunk);

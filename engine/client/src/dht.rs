@@ -7,7 +7,7 @@ use crate::wire::dht::{
 };
 use holdfast_api::percent_encode;
 use holdfast_kademlia::Id;
-use holdfast_peers::KeptKind;
+use holdfast_peers::RepublishKind;
 use http::Method;
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -70,7 +70,7 @@ impl Client {
     }
 
     /// Lists the records that the node republishes periodically.
-    pub async fn dht_kept(&self) -> Result<DhtKeptReply, ClientError> {
+    pub async fn dht_republished(&self) -> Result<DhtKeptReply, ClientError> {
         self.dht_read("/kept".to_owned()).await
     }
 
@@ -78,8 +78,12 @@ impl Client {
     ///
     /// # Errors
     /// [`ProblemKind::NotFound`](holdfast_api::ProblemKind::NotFound) if the record was not being republished.
-    pub async fn dht_forget(&self, what: KeptKind, target: Id) -> Result<(), ClientError> {
-        let target = format!("{DHT}/kept/{}s/{target}", kind(what));
+    pub async fn dht_forget(
+        &self,
+        record_kind: RepublishKind,
+        target: Id,
+    ) -> Result<(), ClientError> {
+        let target = format!("{DHT}/kept/{}s/{target}", kind(record_kind));
         let call = Call::new(Method::DELETE, target, Effect::Command);
         self.send(&call).await.map(|_| ())
     }

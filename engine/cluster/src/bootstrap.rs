@@ -3,7 +3,7 @@
 pub use crate::lineage::{Start, persist_data_id, same_cluster_check};
 use crate::{
     config::Config,
-    folder::{DataFolder, FolderError, Identity},
+    data_dir::{DataDir, DataDirError, Identity},
     lineage::{Lineage, confirm, lineage},
 };
 use holdfast_host::Host;
@@ -20,7 +20,7 @@ const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 #[derive(Debug, thiserror::Error)]
 pub enum JoinError {
     #[error(transparent)]
-    Folder(#[from] FolderError),
+    Folder(#[from] DataDirError),
     #[error(transparent)]
     Replica(#[from] StartError),
     #[error("{}", holdfast_replica::left_behind(others))]
@@ -47,7 +47,7 @@ pub async fn open(
     among_peers: &Host,
     config: &Config,
     mutant: Option<Mutant>,
-) -> Result<(DataFolder, Start), JoinError> {
+) -> Result<(DataDir, Start), JoinError> {
     let start = lineage(among_peers, config, mutant).await?;
     let (path, identity) = (
         config.node.data.clone(),
@@ -58,7 +58,7 @@ pub async fn open(
     let data_dir = loop {
         let (path, identity) = (path.clone(), identity.clone());
         let opened = host.blocking(move |disk| {
-            let mut data_dir = DataFolder::open(disk, &path, &identity)?;
+            let mut data_dir = DataDir::open(disk, &path, &identity)?;
             match data_dir.name(disk, id) {
                 Ok(()) => Ok(data_dir),
                 Err(error) => {
@@ -69,7 +69,7 @@ pub async fn open(
         });
         match opened.await {
             // A recently killed process may still hold the lock.
-            Err(FolderError::InUse { .. }) if tries < LOCK_RETRIES => {
+            Err(DataDirError::InUse { .. }) if tries < LOCK_RETRIES => {
                 tries += 1;
                 host.sleep(LOCK_RETRY_INTERVAL).await;
             }
@@ -87,14 +87,14 @@ pub async fn open(
 }
 
 /// Locks the data directory of an embedded node without contacting other members.
-pub async fn open_embedded(host: &Host, config: &Config) -> Result<DataFolder, FolderError> {
+pub async fn open_embedded(host: &Host, config: &Config) -> Result<DataDir, DataDirError> {
     let lineage = Lineage {
         initial_members: config.members().into_keys().collect(),
         recovery: RecoveryId::default(),
     };
     let path = config.node.data.clone();
     let identity = identity(config, lineage);
-    host.blocking(move |disk| DataFolder::open(disk, &path, &identity))
+    host.blocking(move |disk| DataDir::open(disk, &path, &identity))
         .await
 }
 

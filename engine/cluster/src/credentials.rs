@@ -184,9 +184,9 @@ impl Built {
             }
             (_, Built::Clients(_)) => None,
             (_, Built::Peers(mutual)) => {
-                let why = mutual.check_own(host).err()?;
+                let reason = mutual.check_own(host).err()?;
                 Some(format!(
-                    "members would reject it, given peer_tls.ca and peer_tls.name: {why}"
+                    "members would reject it, given peer_tls.ca and peer_tls.name: {reason}"
                 ))
             }
         }

@@ -17,16 +17,16 @@ use std::{future::pending, path::PathBuf, sync::Arc};
 use tokio::sync::watch;
 
 /// Number of entries kept in the log after a snapshot. Each can be a megabyte, and all are held in memory.
-const KEPT_ENTRIES: u64 = 64;
-/// Like `KEPT_ENTRIES`, for a group of tables.
-const TABLES_KEPT_ENTRIES: u64 = 16;
+const RETAINED_ENTRIES: u64 = 64;
+/// Like `RETAINED_ENTRIES`, for a group of tables.
+const TABLES_RETAINED_ENTRIES: u64 = 16;
 /// Maximum log size between two snapshots of tables. Such snapshots cost nothing.
 const TABLES_SNAPSHOT_BYTES: u64 = 16 << 20;
 
 /// Shortens the in-memory log of a group of tables.
 pub fn shorten_log(settings: &mut Settings) {
     settings.snapshot_bytes = settings.snapshot_bytes.min(TABLES_SNAPSHOT_BYTES);
-    settings.keep_entries = settings.keep_entries.min(TABLES_KEPT_ENTRIES);
+    settings.keep_entries = settings.keep_entries.min(TABLES_RETAINED_ENTRIES);
     settings.hold_bytes = settings.hold_bytes.min(4 * TABLES_SNAPSHOT_BYTES);
 }
 
@@ -58,7 +58,7 @@ impl ClusterHandle for Starter {
         if spec.kind == StateKind::Tables {
             shorten_log(&mut starter.settings);
         }
-        starter.settings.keep_entries = starter.settings.keep_entries.min(KEPT_ENTRIES);
+        starter.settings.keep_entries = starter.settings.keep_entries.min(RETAINED_ENTRIES);
         let bootstrap = GroupBootstrap {
             starter,
             name: spec.name,

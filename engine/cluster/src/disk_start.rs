@@ -33,7 +33,7 @@ enum Obstacle {
     /// The data must be replaced.
     Corrupt(String),
     /// Only the operator can decide what happens to the data.
-    Refused(String),
+    NeedsOperator(String),
     /// An error that stops the node.
     Fatal(String),
     NodeStopped,
@@ -58,7 +58,7 @@ impl DiskStart {
         }
         let replica = match attempt {
             Ok(replica) => replica,
-            Err(Obstacle::Corrupt(reason) | Obstacle::Refused(reason)) => {
+            Err(Obstacle::Corrupt(reason) | Obstacle::NeedsOperator(reason)) => {
                 let message = format!("{title} cannot be used: {reason}");
                 starter.groups.abandon(name, &message);
                 self.handle_sender.send_replace(Some(Err(message)));
@@ -79,11 +79,11 @@ impl DiskStart {
         };
         let (watched, handle_sender) = (replica.clone(), self.handle_sender.clone());
         starter.host.spawn("disk-group-failure", async move {
-            if let Ok(why) = watched.failed().wait_for(Option::is_some).await
+            if let Ok(reason) = watched.failed().wait_for(Option::is_some).await
                 && !watched.starts_again()
             {
-                let why = why.as_deref().unwrap_or_default();
-                let message = format!("{title} cannot be used: {why}{advice}");
+                let reason = reason.as_deref().unwrap_or_default();
+                let message = format!("{title} cannot be used: {reason}{advice}");
                 handle_sender.send_replace(Some(Err(message)));
             }
         });
@@ -117,16 +117,16 @@ impl DiskStart {
                     .first
                     .status()
                     .await
-                    .is_err_and(|it| it == RequestError::Stopped) =>
+                    .is_err_and(|error| error == RequestError::Stopped) =>
             {
                 return Err(Obstacle::NodeStopped);
             }
             Err(error) => {
                 return Err(match &error {
                     StartError::Store {
-                        error: StoreError::Refused(why),
+                        error: StoreError::Refused(reason),
                         ..
-                    } => Obstacle::Refused(why.clone()),
+                    } => Obstacle::NeedsOperator(reason.clone()),
                     StartError::Store { error: cause, .. } if cause.is_corruption() => {
                         Obstacle::Corrupt(error.to_string())
                     }
@@ -147,7 +147,7 @@ impl DiskStart {
 
     /// Returns advice for a corrupt file that no other member can supply.
     fn remedy(&self, starter: &Starter) -> String {
-        match is_alone(starter) {
+        match is_sole_member(starter) {
             true => format!(
                 "{}. Otherwise run `engine restore` with the latest backup",
                 self.spec.remedy
@@ -165,16 +165,16 @@ impl DiskStart {
         let (host, name, mut corruption) = (&starter.host, self.spec.name, None);
         loop {
             let (open, repairs) = (self.open.clone(), corruption.is_none());
-            let (file, why) = match host.blocking(move |disk| open(disk, repairs)).await {
+            let (file, reason) = match host.blocking(move |disk| open(disk, repairs)).await {
                 Ok(machine) => return Ok((machine, corruption)),
-                Err(SegmentsError::Damaged { file, why })
+                Err(SegmentsError::Damaged { file, why: reason })
                     if repairs && Segment::of_file(&file, 0).is_some() =>
                 {
-                    (file, why)
+                    (file, reason)
                 }
-                Err(error) if !repairs && error.is_corruption() && is_alone(starter) => {
+                Err(error) if !repairs && error.is_corruption() && is_sole_member(starter) => {
                     let remedy = self.remedy(starter);
-                    return Err(Obstacle::Refused(format!("{error}. {remedy}")));
+                    return Err(Obstacle::NeedsOperator(format!("{error}. {remedy}")));
                 }
                 Err(error) if error.is_corruption() => {
                     return Err(Obstacle::Corrupt(error.to_string()));
@@ -182,11 +182,11 @@ impl DiskStart {
                 Err(error) => return Err(Obstacle::Fatal(error.to_string())),
             };
 
-            let problem = format!("the file {file} is corrupt ({why})");
+            let problem = format!("the file {file} is corrupt ({reason})");
             match self.fetch(starter, &file).await {
                 Fetched::There => tracing::warn!(
                     file,
-                    why,
+                    why = reason,
                     "replaced a corrupt file with another member's copy"
                 ),
                 _ if can_refill(starter, name).await? => return Err(Obstacle::Corrupt(problem)),
@@ -235,7 +235,9 @@ impl Starter {
         let to_error = |obstacle| StartError::Store {
             directory: self.directory.join(name).display().to_string(),
             error: StoreError::Refused(match obstacle {
-                Obstacle::Corrupt(why) | Obstacle::Refused(why) | Obstacle::Fatal(why) => why,
+                Obstacle::Corrupt(reason)
+                | Obstacle::NeedsOperator(reason)
+                | Obstacle::Fatal(reason) => reason,
                 Obstacle::NodeStopped => "the node has stopped".to_owned(),
             }),
         };
@@ -306,18 +308,20 @@ async fn refill(starter: &Starter, name: &str, reason: &str) -> Result<(), Obsta
     let message = format!(
         "{reason}. The node repairs itself once the other members have a quorum without it"
     );
-    if !is_alone(starter) {
+    if !is_sole_member(starter) {
         starter.groups.record_corruption(name, &message);
     }
     loop {
         if !has_other_members(starter).await? {
             let discard = quarantine::how_to_discard(name);
-            return Err(Obstacle::Refused(format!(
+            return Err(Obstacle::NeedsOperator(format!(
                 "{reason}. {RESTORE_ADVICE}; {discard}"
             )));
         }
         if !starter.repairs {
-            return Err(Obstacle::Refused(format!("{reason}. {REBUILD_ADVICE}")));
+            return Err(Obstacle::NeedsOperator(format!(
+                "{reason}. {REBUILD_ADVICE}"
+            )));
         }
         if has_quorum_elsewhere(&starter.first, Some(name)).await {
             break;
@@ -337,16 +341,16 @@ async fn refill(starter: &Starter, name: &str, reason: &str) -> Result<(), Obsta
 }
 
 /// Returns whether this node knows of no other member.
-fn is_alone(starter: &Starter) -> bool {
+fn is_sole_member(starter: &Starter) -> bool {
     starter.first.cluster().borrow().members.len() <= 1
 }
 
 /// Returns whether the cluster has other members. It waits for a quorum, because the known members may be outdated.
 async fn has_other_members(starter: &Starter) -> Result<bool, Obstacle> {
-    let mut standing = starter.first.disk().standing();
+    let mut status = starter.first.disk().standing();
     loop {
-        let has_leader = standing
-            .wait_for(|standing| standing.leader.is_some())
+        let has_leader = status
+            .wait_for(|status| status.leader.is_some())
             .await
             .is_ok();
         match starter.first.confirm_current().await {

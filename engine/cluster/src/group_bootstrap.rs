@@ -49,7 +49,7 @@ impl GroupBootstrap {
                     .timeout(VERSION_TIMEOUT, meet(host, own, *member, address))
                     .await
                 {
-                    Ok(Ok(met)) if met.version < self.since => {
+                    Ok(Ok(info)) if info.version < self.since => {
                         return Err(format!(
                             "node {member} runs a version that does not support it"
                         ));
@@ -60,9 +60,9 @@ impl GroupBootstrap {
             }
             initial_members.push(*member);
         }
-        let standing = *first.disk().standing().borrow();
+        let status = *first.disk().standing().borrow();
         match initial_members.len() * 2 > members.len()
-            && (standing.is_upgraded || initial_members.len() == members.len())
+            && (status.is_upgraded || initial_members.len() == members.len())
         {
             true => Ok(initial_members),
             false => Err(format!(
@@ -92,10 +92,10 @@ impl GroupCreator for GroupBootstrap {
             if self.is_founded().await? {
                 return Ok(());
             }
-            let unavailable = |why: String| {
+            let unavailable = |reason: String| {
                 Problem::new(
                     ProblemKind::Unavailable,
-                    format!("{} cannot start yet: {why}", self.name),
+                    format!("{} cannot start yet: {reason}", self.name),
                 )
             };
             let command = GroupCommand::Found {

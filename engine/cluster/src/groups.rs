@@ -2,7 +2,7 @@
 //! `<data>/groups`.
 
 use crate::{
-    backup::{Taken, Taking},
+    backup::{Captured, Taking},
     wire::GroupReply,
 };
 use holdfast_api::{Problem, ProblemKind, backend::unread};
@@ -111,7 +111,7 @@ impl<S: StateMachine> Group for ReplicaHandle<S> {
         Box::pin(async move {
             let pending = self.capture_at(consistency, index, temp_path).await;
             let finish =
-                |pending| -> Taking { Box::pin(async { Ok(Taken::of::<S>(pending).await?.0) }) };
+                |pending| -> Taking { Box::pin(async { Ok(Captured::of::<S>(pending).await?.0) }) };
             Ok(pending.map_err(unread)?.map(finish))
         })
     }
@@ -162,7 +162,10 @@ impl Groups {
     pub async fn count_with_data(&self) -> usize {
         let has_data = |status: &Status| status.waiting.is_none() && status.commit > 0;
         let statuses = self.status().await;
-        statuses.iter().filter(|(_, it)| has_data(it)).count()
+        statuses
+            .iter()
+            .filter(|(_, status)| has_data(status))
+            .count()
     }
 
     /// Returns the background tasks of all groups.
@@ -237,7 +240,7 @@ impl Groups {
         let (known, corruptions) = (self.status().await, self.corruptions());
         required.into_keys().find_map(|name| {
             let status = known.iter().find(|(known, _)| *known == name);
-            let why = match status {
+            let reason = match status {
                 _ if corruptions.contains_key(&name) && cluster.members.len() < 2 => return None,
                 _ if corruptions.contains_key(&name) => {
                     "is corrupt: see `engine status` for details"
@@ -250,7 +253,7 @@ impl Groups {
                 Some((_, status)) if !has_vote(status) => "does not count this node as a voter yet",
                 Some(_) => return None,
             };
-            Some(format!("the group `{name}` on this node {why}"))
+            Some(format!("the group `{name}` on this node {reason}"))
         })
     }
 
@@ -284,9 +287,9 @@ impl Groups {
     /// Waits until a group fails permanently, and returns the reason.
     pub async fn failed(&self) -> String {
         let mut failed = self.failed.subscribe();
-        let why = failed.wait_for(Option::is_some).await;
-        let why = why.expect("`self` holds the sender");
-        why.clone().expect("`wait_for` saw a reason")
+        let reason = failed.wait_for(Option::is_some).await;
+        let reason = reason.expect("`self` holds the sender");
+        reason.clone().expect("`wait_for` saw a reason")
     }
 
     /// Returns whether a group failed only because the node must restart.
@@ -295,10 +298,10 @@ impl Groups {
     }
 
     /// Records that a group has failed permanently.
-    pub(crate) fn fail(&self, name: &str, why: &str) {
+    pub(crate) fn fail(&self, name: &str, reason: &str) {
         self.starts_again.store(false, Ordering::Relaxed);
         self.failed
-            .send_replace(Some(format!("group `{name}`: {why}")));
+            .send_replace(Some(format!("group `{name}`: {reason}")));
     }
 
     /// Makes the node restart.
@@ -347,9 +350,9 @@ impl Groups {
     }
 
     /// Continues without a group whose data cannot be used.
-    pub(crate) fn abandon(&self, name: &str, why: &str) {
+    pub(crate) fn abandon(&self, name: &str, reason: &str) {
         self.remove(name);
-        self.record_corruption(name, why);
+        self.record_corruption(name, reason);
     }
 
     /// Returns the recorded corruption, by group name.
@@ -370,20 +373,23 @@ impl Groups {
         let group = group.clone();
         let own = host.clone();
         host.spawn("group-failure", async move {
-            if let Ok(why) = failed.wait_for(Option::is_some).await {
-                let why = why.as_deref().unwrap_or_default();
-                let is_alone = group.disk().standing().borrow().is_alone;
+            if let Ok(reason) = failed.wait_for(Option::is_some).await {
+                let reason = reason.as_deref().unwrap_or_default();
+                let is_sole_member = group.disk().standing().borrow().is_alone;
                 if own.is_stopped(&name) || group.is_contradicted() {
-                    groups.abandon(&name, why);
+                    groups.abandon(&name, reason);
                 } else if group.starts_again() {
-                    groups.restart(&name, why);
-                } else if is_alone && group.corruption().is_some() {
-                    groups.abandon(&name, &format!("it has stopped: {why}. {RESTORE_ADVICE}"));
+                    groups.restart(&name, reason);
+                } else if is_sole_member && group.corruption().is_some() {
+                    groups.abandon(
+                        &name,
+                        &format!("it has stopped: {reason}. {RESTORE_ADVICE}"),
+                    );
                 } else if tolerates_failure {
                     let known = groups.corruptions().remove(&name).unwrap_or_default();
-                    groups.abandon(&name, &format!("it has stopped: {why}; {known}"));
+                    groups.abandon(&name, &format!("it has stopped: {reason}; {known}"));
                 } else {
-                    groups.fail(&name, why);
+                    groups.fail(&name, reason);
                 }
             }
         });

@@ -54,13 +54,13 @@ pub async fn save(host: &Host, config: &Config) {
     }
     let text = toml::to_string(&peers).expect("addresses encode");
     let data_dir = config.node.data.clone();
-    let kept = host.blocking(
+    let saved = host.blocking(
         move |disk| match read_file(disk, &data_dir.join(FILE), MAX_BYTES) {
             Ok(known) if known == text.as_bytes() => Ok(()),
             _ => write_durably(disk, &data_dir, FILE, text.as_bytes()),
         },
     );
-    if let Err(error) = kept.await {
+    if let Err(error) = saved.await {
         tracing::warn!(%error, "cannot save the members' addresses for the next start");
     }
 }

@@ -14,13 +14,14 @@ pub mod backup;
 pub mod bootstrap;
 #[doc(hidden)]
 pub mod budgets;
+mod compat;
 pub mod config;
 #[doc(hidden)]
 pub mod credentials;
+pub mod data_dir;
 #[doc(hidden)]
 pub mod disk_group;
 mod disk_start;
-pub mod folder;
 mod group_bootstrap;
 #[doc(hidden)]
 pub mod groups;
@@ -43,6 +44,7 @@ pub mod supervision;
 pub mod verify;
 pub mod wire;
 
+pub use compat::*;
 pub use mutant::Mutant;
 
 use holdfast_api::{

@@ -5,7 +5,7 @@
 use crate::{
     bootstrap::JoinError,
     config::{Config, group_of},
-    folder::{self, DataFolder, Identity, Recovered},
+    data_dir::{self, DataDir, Identity, Recovered},
     recover::reach_in,
 };
 use holdfast_host::{
@@ -14,7 +14,8 @@ use holdfast_host::{
 };
 use holdfast_planted::planted;
 use holdfast_replica::{
-    Met, Mutant, RecoveryId, SameClusterCheck, Standing, StartError, await_members, meet, refuse,
+    Met, Mutant, RecoveryId, SameClusterCheck, Standing, StartError, await_members, mark_unusable,
+    meet,
 };
 use std::{sync::Arc, time::Duration};
 use tokio::sync::{mpsc, watch};
@@ -61,12 +62,12 @@ pub struct Start {
 struct PeerResponse {
     peer: u64,
     lineage: Lineage,
-    met: Met,
+    info: Met,
 }
 
 impl PeerResponse {
     fn is_active_in(&self, lineage: &Lineage) -> bool {
-        self.lineage == *lineage && self.met.has_leader && self.met.is_settled
+        self.lineage == *lineage && self.info.has_leader && self.info.is_settled
     }
 }
 
@@ -98,7 +99,9 @@ pub(crate) async fn lineage(
             wait_before_bootstrap(host, config, &configured, mutant).await?;
             let responses = query_peers(host, config, None).await;
             let has_begun = responses.iter().any(|response| {
-                response.lineage != configured || response.met.has_leader || response.met.last.1 > 0
+                response.lineage != configured
+                    || response.info.has_leader
+                    || response.info.last.1 > 0
             });
             return Ok(Start {
                 has_begun,
@@ -128,15 +131,15 @@ pub(crate) async fn lineage(
     if config.members().len() > 2 {
         // A single node is not a quorum that continued without this node: it lost its disk and bootstrapped a new
         // cluster.
-        responses.retain(|a| !(a.met.is_alone && a.lineage.recovery.is_before(own.recovery)));
+        responses.retain(|a| !(a.info.is_alone && a.lineage.recovery.is_before(own.recovery)));
     }
     let checked = check(&own, None, &responses);
     if let Err(error @ JoinError::LeftBehind { .. }) = &checked {
         // Persist the rejection. Otherwise, once the recovered members are unreachable, this node could form a quorum
         // with other stale nodes.
-        let (directory, why) = (folder::replica_of(&config.node.data), error.to_string());
+        let (directory, reason) = (data_dir::replica_of(&config.node.data), error.to_string());
         let marked = host
-            .blocking(move |disk| refuse(disk, &directory, &why))
+            .blocking(move |disk| mark_unusable(disk, &directory, &reason))
             .await;
         if let Err(error) = marked {
             tracing::error!(%error, "cannot mark the data as rejected");
@@ -152,14 +155,14 @@ pub(crate) async fn lineage(
 /// Returns a predicate that checks whether a group belongs to this node's cluster.
 pub fn same_cluster_check(config: &Config) -> SameClusterCheck {
     let cluster = config.cluster.identity();
-    Arc::new(move |met| group_of(cluster, &met.founders) ^ met.recovery.0 == met.group)
+    Arc::new(move |info| group_of(cluster, &info.founders) ^ info.recovery.0 == info.group)
 }
 
 /// Rejects a start if active members have a different data ID.
 fn reject_other_data_id(own: &Identity, responses: &[PeerResponse]) -> Result<(), JoinError> {
     let is_foreign = |response: &&PeerResponse| {
-        let data_ids = (own.data_id(), response.met.birth);
-        response.met.has_leader && data_ids.0 != 0 && data_ids.1 != 0 && data_ids.0 != data_ids.1
+        let data_ids = (own.data_id(), response.info.birth);
+        response.info.has_leader && data_ids.0 != 0 && data_ids.1 != 0 && data_ids.0 != data_ids.1
     };
     let others: Vec<u64> = responses
         .iter()
@@ -182,7 +185,7 @@ fn reject_separate_bootstrap(
     let is_other = |response: &&PeerResponse| {
         own.initial_members == [node]
             && response.lineage.initial_members != own.initial_members
-            && response.met.has_leader
+            && response.info.has_leader
     };
     let others: Vec<u64> = responses.iter().filter(is_other).map(|a| a.peer).collect();
     match others.is_empty() {
@@ -195,14 +198,14 @@ fn reject_separate_bootstrap(
 /// replica stops.
 pub fn persist_data_id(
     host: &Host,
-    data_dir: &DataFolder,
-    mut standing: watch::Receiver<Standing>,
+    data_dir: &DataDir,
+    mut status: watch::Receiver<Standing>,
 ) -> TaskHandle {
     let (path, identity) = (data_dir.path().to_owned(), data_dir.identity().clone());
     let inner = host.clone();
     host.spawn("birth", async move {
-        let known = standing.wait_for(|standing| standing.birth != 0).await;
-        let Ok(data_id) = known.map(|standing| standing.birth) else {
+        let known = status.wait_for(|status| status.birth != 0).await;
+        let Ok(data_id) = known.map(|status| status.birth) else {
             return;
         };
         if data_id != identity.data_id() {
@@ -225,7 +228,7 @@ async fn adopt_lineage(
     responses: &[PeerResponse],
 ) -> Result<Option<Lineage>, JoinError> {
     let own = identity.lineage();
-    let has_data = |response: &PeerResponse| response.met.has_leader || response.met.last.1 > 0;
+    let has_data = |response: &PeerResponse| response.info.has_leader || response.info.last.1 > 0;
     if responses
         .iter()
         .any(|response| response.lineage == own && has_data(response))
@@ -235,7 +238,7 @@ async fn adopt_lineage(
     let theirs = responses.iter().filter(|response| {
         match response.lineage.initial_members == own.initial_members {
             true => own.recovery.is_before(response.lineage.recovery),
-            false => response.met.has_leader,
+            false => response.info.has_leader,
         }
     });
     let theirs = theirs.map(|response| &response.lineage);
@@ -244,7 +247,7 @@ async fn adopt_lineage(
     };
     let (path, lineage) = (config.node.data.clone(), newest.clone());
     let is_taken = host.blocking(move |disk| {
-        let mut data_dir = DataFolder::open(disk, &path, &identity)?;
+        let mut data_dir = DataDir::open(disk, &path, &identity)?;
         let is_empty = reach_in(disk, &data_dir).is_ok_and(|reach| reach.last_index == 0);
         let result = match is_empty {
             true => data_dir.join(disk, lineage),
@@ -264,9 +267,9 @@ async fn adopt_lineage(
 pub(crate) async fn confirm(
     host: &Host,
     config: &Config,
-    data_dir: DataFolder,
+    data_dir: DataDir,
     mutant: Option<Mutant>,
-) -> Result<DataFolder, (DataFolder, JoinError)> {
+) -> Result<DataDir, (DataDir, JoinError)> {
     if data_dir.identity().recovery_state() != Recovered::New {
         return Ok(data_dir);
     }
@@ -287,8 +290,8 @@ pub(crate) async fn confirm(
     };
     let decided = host.blocking(move |disk| {
         let identity = data_dir.identity().clone().recovered(recovered);
-        let kept = data_dir.set_identity(disk, identity);
-        (data_dir, kept)
+        let saved = data_dir.set_identity(disk, identity);
+        (data_dir, saved)
     });
     match (decided.await, verdict) {
         ((data_dir, Ok(())), Ok(())) => Ok(data_dir),
@@ -391,23 +394,27 @@ async fn query_peers(host: &Host, config: &Config, own: Option<&Lineage>) -> Vec
         host.clone().spawn("lineage", async move {
             let call = meet(&host, id, peer, &address);
             // Skip members that are unreachable or whose version does not report a lineage.
-            if let Ok(Ok(met)) = host.timeout(timeout, call).await {
-                let _ = send.send((peer, met)).await;
+            if let Ok(Ok(info)) = host.timeout(timeout, call).await {
+                let _ = send.send((peer, info)).await;
             }
         });
     }
     drop(send);
     let mut known = Vec::new();
-    while let Some((peer, met)) = responses.recv().await {
+    while let Some((peer, info)) = responses.recv().await {
         let lineage = Lineage {
-            initial_members: met.founders.clone(),
-            recovery: met.recovery,
+            initial_members: info.founders.clone(),
+            recovery: info.recovery,
         };
         // The peer belongs to another cluster.
-        if lineage.group(config) != met.group {
+        if lineage.group(config) != info.group {
             continue;
         }
-        known.push(PeerResponse { peer, lineage, met });
+        known.push(PeerResponse {
+            peer,
+            lineage,
+            info,
+        });
         let last = known.last().expect("a response was just pushed");
         if own.is_some_and(|own| last.is_active_in(own)) {
             break;
@@ -467,7 +474,7 @@ fn check(
     };
     // Ignore a node that is still waiting, because its own recovery may yet be rejected.
     let ahead = others(&|response| {
-        !response.met.is_waiting && own.recovery.is_before(response.lineage.recovery)
+        !response.info.is_waiting && own.recovery.is_before(response.lineage.recovery)
     });
     if !ahead.is_empty() {
         return Err(JoinError::LeftBehind { others: ahead });
@@ -478,10 +485,10 @@ fn check(
     let is_older = |response: &PeerResponse| response.lineage.recovery.is_before(own.recovery);
     let conflicting_peers = others(&|response| {
         // Of two waiting nodes, the one with the newer data proceeds.
-        let age = (response.met.last, response.lineage.recovery.0);
+        let age = (response.info.last, response.lineage.recovery.0);
         let yields =
-            response.met.is_waiting && Some(age) < recovered.map(|last| (last, own.recovery.0));
-        !is_older(response) && (response.met.has_leader || is_new && !yields)
+            response.info.is_waiting && Some(age) < recovered.map(|last| (last, own.recovery.0));
+        !is_older(response) && (response.info.has_leader || is_new && !yields)
     });
     if !conflicting_peers.is_empty() {
         return Err(JoinError::RecoveredToo {
@@ -489,12 +496,12 @@ fn check(
         });
     }
     let working = others(&|response| {
-        is_older(response) && response.met.has_leader && (is_new || response.met.is_settled)
+        is_older(response) && response.info.has_leader && (is_new || response.info.is_settled)
     });
     if !working.is_empty() {
         return Err(JoinError::StillThere { others: working });
     }
-    let newer = others(&|response| is_older(response) && Some(response.met.last) > recovered);
+    let newer = others(&|response| is_older(response) && Some(response.info.last) > recovered);
     match is_new && !newer.is_empty() {
         true => Err(JoinError::NewerData { others: newer }),
         false => Ok(false),
@@ -515,7 +522,7 @@ mod tests {
     /// Builds a response. `state` is `[has_leader, is_settled, is_waiting]`.
     fn peer_response(peer: u64, lineage: &Lineage, state: [bool; 3]) -> PeerResponse {
         let [has_leader, is_settled, is_waiting] = state;
-        let met = Met {
+        let info = Met {
             has_leader,
             is_settled,
             is_waiting,
@@ -524,7 +531,7 @@ mod tests {
         PeerResponse {
             peer,
             lineage: lineage.clone(),
-            met,
+            info,
         }
     }
 
@@ -534,7 +541,7 @@ mod tests {
     const WAITS: [bool; 3] = [false, false, true];
 
     #[test]
-    fn a_new_node_joins_what_most_members_belong_to() {
+    fn a_new_node_joins_what_the_majority_belongs_to() {
         let configured = lineage(&[3, 4], 0);
         let (old, new) = (lineage(&[1, 2, 3], 0), lineage(&[1, 2, 3], 1));
         let joined = |responses: &[&Lineage]| {
@@ -596,17 +603,17 @@ mod tests {
             initial_members: vec![1, 2],
             recovery: RecoveryId(1 << 48 | random),
         });
-        let beside = |lineage, state, last| {
+        let peers = |lineage, state, last| {
             let mut response = peer_response(2, lineage, state);
-            response.met.last = last;
+            response.info.last = last;
             [response]
         };
         for state in [WAITS, LED] {
-            let rejected = check(&low, Some((1, 9)), &beside(&high, state, (1, 9)));
+            let rejected = check(&low, Some((1, 9)), &peers(&high, state, (1, 9)));
             assert!(matches!(rejected, Err(JoinError::RecoveredToo { others }) if others == [2]));
         }
-        assert!(check(&high, Some((1, 9)), &beside(&low, WAITS, (1, 9))).is_ok());
-        let newer = beside(&low, WAITS, (1, 10));
+        assert!(check(&high, Some((1, 9)), &peers(&low, WAITS, (1, 9))).is_ok());
+        let newer = peers(&low, WAITS, (1, 10));
         assert!(check(&high, Some((1, 9)), &newer).is_err(), "newer data");
         assert!(check(&high, Some((1, 9)), &[peer_response(1, &low, LED)]).is_err());
     }
@@ -615,7 +622,7 @@ mod tests {
     fn a_recovered_node_does_not_go_on_beside_newer_data() {
         let (old, new) = (lineage(&[1, 2, 3], 0), lineage(&[1, 2, 3], 1));
         let mut response = peer_response(2, &old, NOTHING);
-        response.met.last = (2, 24);
+        response.info.last = (2, 24);
         let rejected = check(&new, Some((2, 4)), std::slice::from_ref(&response));
         assert!(matches!(rejected, Err(JoinError::NewerData { others }) if others == [2]));
         assert!(check(&new, Some((2, 24)), std::slice::from_ref(&response)).is_ok());

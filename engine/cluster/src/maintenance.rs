@@ -231,9 +231,9 @@ impl Maintenance {
             let mut now = reading.alarms();
             now.retain(|alarm| !ALARMS.contains(&(&alarm.name, false)));
             // Compare other alarms by name only, because their text contains numbers that change.
-            let is_in = |all: &[Alarm], one: &Alarm| {
+            let is_in = |all: &[Alarm], alarm: &Alarm| {
                 all.iter().any(|other| {
-                    other == one || other.name == one.name && one.name != "certificate"
+                    other == alarm || other.name == alarm.name && alarm.name != "certificate"
                 })
             };
             for alarm in now.iter().filter(|alarm| !is_in(&raised, alarm)) {

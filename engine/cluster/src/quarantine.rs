@@ -2,7 +2,7 @@
 //!
 //! The replica is marked as unusable until its last file has moved, so the next start completes an interrupted move.
 
-use crate::folder::{self, FolderError, replica_of};
+use crate::data_dir::{self, DataDirError, replica_of};
 use holdfast_host::{Disk, Entry, write_durably};
 use holdfast_replica::{EPOCHS_FILE, Mark};
 use std::{
@@ -106,8 +106,9 @@ pub(crate) fn move_first_group(
     let is_of_replica =
         |name: &str| !is_mark(name) && name != EPOCHS_FILE && !name.starts_with(HAS_GROUP);
     move_files(disk, &source, &target, &is_of_replica)?;
-    let is_moved =
-        |name: &str| name.starts_with(folder::TABLES) || name == "identity" && scope == Scope::Node;
+    let is_moved = |name: &str| {
+        name.starts_with(data_dir::TABLES) || name == "identity" && scope == Scope::Node
+    };
     move_files(disk, data, &target, &is_moved)?;
     disk.create_dir(&source.join("log"))?;
     Mark::clear(disk, &source)
@@ -122,8 +123,8 @@ fn begin(disk: &mut dyn Disk, source: &Path, target: &Path, reason: &str) -> io:
     Mark::Unusable.set(disk, source, reason)?;
     disk.create_dir(target)?;
     if contains(disk, source, HARD_STATE)? {
-        folder::clear(disk, target).map_err(|error| match error {
-            FolderError::Disk { error, .. } => error,
+        data_dir::clear(disk, target).map_err(|error| match error {
+            DataDirError::Disk { error, .. } => error,
             error => io::Error::other(error),
         })?;
         move_files(disk, source, target, &|name| name == HARD_STATE)?;

@@ -1,6 +1,6 @@
 //! Recovery from a permanent loss of quorum: one node continues as a single-member cluster.
 
-use crate::folder::{DataFolder, FolderError, Identity, Recovered};
+use crate::data_dir::{DataDir, DataDirError, Identity, Recovered};
 use holdfast_host::{BoxFuture, Disk, Host, read_file, write_durably};
 use holdfast_kv::Kv;
 use holdfast_planted::{minority::Mutant, planted};
@@ -38,7 +38,7 @@ pub struct Alone {
 pub enum RecoverError {
     /// The data directory cannot be used.
     #[error(transparent)]
-    Folder(#[from] FolderError),
+    Folder(#[from] DataDirError),
     /// The directory contains no node data.
     #[error("{0}: not a node's data directory")]
     Nothing(String),
@@ -82,14 +82,14 @@ pub fn recover_with_mutant(
     let Some(identity) = Identity::find(disk, data_dir)? else {
         return Err(RecoverError::Nothing(data_dir.display().to_string()));
     };
-    let mut locked = DataFolder::open(disk, data_dir, &identity)?;
+    let mut locked = DataDir::open(disk, data_dir, &identity)?;
     let recovered = identity
         .clone()
         .after(locked.recovery().next(random))
         .recovered(Recovered::New);
     let (mark, was_marked) = (data_dir.join(UNPAUSED), is_unpaused(disk, data_dir));
     let result = write_durably(disk, data_dir, UNPAUSED, b"")
-        .map_err(|error| FolderError::Disk {
+        .map_err(|error| DataDirError::Disk {
             path: mark.clone(),
             error,
         })
@@ -169,12 +169,12 @@ pub async fn pause_if_recovered<'a>(
     host: &Host,
     data_dir: &Path,
     pause: impl Fn() -> BoxFuture<'a, Result<(), CallError>>,
-) -> Result<(), FolderError> {
+) -> Result<(), DataDirError> {
     let own = data_dir.to_owned();
     if !host.blocking(move |disk| is_unpaused(disk, &own)).await {
         return Ok(());
     }
-    let failed = |error| FolderError::Disk {
+    let failed = |error| DataDirError::Disk {
         path: data_dir.join(UNPAUSED),
         error,
     };
@@ -229,26 +229,26 @@ pub fn groups_of(disk: &mut dyn Disk, data_dir: &Path) -> Result<GroupReaches, R
 fn with_data_dir<T>(
     disk: &mut dyn Disk,
     data_dir: &Path,
-    read: impl FnOnce(&mut dyn Disk, &DataFolder) -> Result<T, RecoverError>,
+    read: impl FnOnce(&mut dyn Disk, &DataDir) -> Result<T, RecoverError>,
 ) -> Result<T, RecoverError> {
     let Some(identity) = Identity::find(disk, data_dir)? else {
         return Err(RecoverError::Nothing(data_dir.display().to_string()));
     };
-    let locked = DataFolder::open(disk, data_dir, &identity)?;
+    let locked = DataDir::open(disk, data_dir, &identity)?;
     let found = read(disk, &locked);
     locked.close(disk);
     found
 }
 
 /// Returns the log position of the data in a directory.
-pub(crate) fn reach_in(disk: &mut dyn Disk, data_dir: &DataFolder) -> Result<Reach, RecoverError> {
+pub(crate) fn reach_in(disk: &mut dyn Disk, data_dir: &DataDir) -> Result<Reach, RecoverError> {
     in_store(data_dir, |directory, options| {
         reach(disk, directory, options, Kv::new(), data_dir.members())
     })
 }
 
 fn in_store<T>(
-    data_dir: &DataFolder,
+    data_dir: &DataDir,
     work: impl FnOnce(&Path, StoreOptions) -> Result<T, StoreError>,
 ) -> Result<T, RecoverError> {
     let directory = data_dir.replica();

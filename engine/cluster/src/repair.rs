@@ -4,7 +4,7 @@
 pub use crate::quarantine::has_first_group as was_repaired;
 use crate::{
     config::Config,
-    folder::{FolderError, Identity, RESTORING, replica_of},
+    data_dir::{DataDirError, Identity, RESTORING, replica_of},
     lineage::same_cluster_check,
     quarantine::{self, HARD_STATE, Scope, contains},
     replica::VERSION_TIMEOUT,
@@ -37,16 +37,16 @@ impl Holders {
     ) -> Holders {
         let mut holders = Holders::default();
         for (peer, address) in members.iter().filter(|(peer, _)| **peer != own) {
-            let met = host.timeout(
+            let info = host.timeout(
                 VERSION_TIMEOUT,
                 meet_group(host, own, *peer, address, group),
             );
-            if let Ok(Ok(met)) = met.await
-                && met.last.1 > 0
-                && has_same_data(&met)
+            if let Ok(Ok(info)) = info.await
+                && info.last.1 > 0
+                && has_same_data(&info)
             {
                 holders.count += 1;
-                holders.has_leader |= met.has_leader;
+                holders.has_leader |= info.has_leader;
             }
         }
         holders
@@ -63,7 +63,7 @@ pub(crate) async fn has_quorum_elsewhere(first: &ReplicaHandle<Kv>, name: Option
     let Some(number) = number else {
         return false;
     };
-    let has_same_data = |met: &Met| met.birth == own.birth;
+    let has_same_data = |info: &Met| info.birth == own.birth;
     let holders = Holders::query(
         first.host(),
         (own.id, &cluster.members),
@@ -81,7 +81,7 @@ pub fn is_possible(config: &Config) -> bool {
 
 /// Repairs the first group if it was marked as corrupt while it ran, or if the identity file is missing. `host` connects
 /// to the other members.
-pub async fn before_start(host: &Host, config: &Config) -> Result<(), FolderError> {
+pub async fn before_start(host: &Host, config: &Config) -> Result<(), DataDirError> {
     let data = config.node.data.clone();
     let found = host.blocking(move |disk| -> io::Result<_> {
         let replica = replica_of(&data);
@@ -114,7 +114,7 @@ pub async fn before_start(host: &Host, config: &Config) -> Result<(), FolderErro
 }
 
 /// Waits until the other members have the first group's data, and then quarantines this node's copy.
-pub async fn first_group(host: &Host, config: &Config, reason: &str) -> Result<(), FolderError> {
+pub async fn first_group(host: &Host, config: &Config, reason: &str) -> Result<(), DataDirError> {
     await_holders(host, config, reason).await;
     let reason = reason.to_owned();
     with_lock(host, config, move |disk, data| {
@@ -131,11 +131,11 @@ async fn await_holders(host: &Host, config: &Config, reason: &str) {
         .ok()
         .flatten();
     let is_same_cluster = same_cluster_check(config);
-    let has_same_data = |met: &Met| {
+    let has_same_data = |info: &Met| {
         let is_same = |own: &Identity| {
-            own.lineage().recovery == met.recovery && [0, met.birth].contains(&own.data_id())
+            own.lineage().recovery == info.recovery && [0, info.birth].contains(&own.data_id())
         };
-        is_same_cluster(met) && identity.as_ref().is_none_or(is_same)
+        is_same_cluster(info) && identity.as_ref().is_none_or(is_same)
     };
 
     let (members, began) = (config.members(), host.now());
@@ -164,7 +164,7 @@ fn move_away(disk: &mut dyn Disk, data: &Path, reason: &str) -> io::Result<()> {
         Identity::find(disk, data),
         Mark::find(disk, &replica_of(data))?,
     ) {
-        (Err(FolderError::Disk { error, .. }), _) if !holdfast_host::is_corruption(&error) => {
+        (Err(DataDirError::Disk { error, .. }), _) if !holdfast_host::is_corruption(&error) => {
             return Err(error);
         }
         (Ok(None) | Err(_), _) => Scope::Node,
@@ -181,18 +181,18 @@ async fn with_lock(
     host: &Host,
     config: &Config,
     change: impl FnOnce(&mut dyn Disk, &Path) -> io::Result<()> + Send + 'static,
-) -> Result<(), FolderError> {
-    let folder = config.node.data.clone();
+) -> Result<(), DataDirError> {
+    let directory = config.node.data.clone();
     host.blocking(move |disk| {
-        let changed = disk.lock(&folder.join("lock")).and_then(|lock| {
-            let changed = change(disk, &folder);
+        let changed = disk.lock(&directory.join("lock")).and_then(|lock| {
+            let changed = change(disk, &directory);
             disk.close(lock);
             changed
         });
         changed.map_err(|error| match error.kind() {
-            io::ErrorKind::WouldBlock => FolderError::InUse { folder },
-            _ => FolderError::Disk {
-                path: folder,
+            io::ErrorKind::WouldBlock => DataDirError::InUse { folder: directory },
+            _ => DataDirError::Disk {
+                path: directory,
                 error,
             },
         })

@@ -53,11 +53,11 @@ pub async fn record_cluster_version(host: &Host, tables: &TablesHandle) {
     if planted!(tables.replica().planted(), VersionNotRecorded) {
         return;
     }
-    let mut standing = tables.standing();
+    let mut status = tables.standing();
     let mut delay = MIN_RECORD_DELAY;
     loop {
-        let is_ready = standing.wait_for(|standing| {
-            standing.leader.is_some() && (!standing.is_alone || tables.replica().is_recovered())
+        let is_ready = status.wait_for(|status| {
+            status.leader.is_some() && (!status.is_alone || tables.replica().is_recovered())
         });
         let has_stopped = is_ready.await.is_err();
         if has_stopped || tables.record_version().await.is_ok() {

@@ -2,7 +2,7 @@
 
 use crate::{
     Catalog,
-    folder::{FolderError, Identity, TABLES, check_parts, replica_of},
+    data_dir::{DataDirError, Identity, TABLES, check_parts, replica_of},
     quarantine::{HARD_STATE, contains, names, noted_groups},
 };
 use holdfast_api::launch::{JOURNALS, StateKind};
@@ -53,8 +53,8 @@ impl Report {
 ///
 /// # Errors
 /// If `data` is not a data directory, or if a node is using it.
-pub fn verify(disk: &mut dyn Disk, data: &Path, catalog: &Catalog) -> Result<Report, FolderError> {
-    let failed = |error| FolderError::Disk {
+pub fn verify(disk: &mut dyn Disk, data: &Path, catalog: &Catalog) -> Result<Report, DataDirError> {
+    let failed = |error| DataDirError::Disk {
         path: data.to_owned(),
         error,
     };
@@ -66,7 +66,7 @@ pub fn verify(disk: &mut dyn Disk, data: &Path, catalog: &Catalog) -> Result<Rep
     // A read-only copy cannot be locked, and no node can be using it.
     let lock = match disk.lock(&data.join("lock")) {
         Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-            return Err(FolderError::InUse {
+            return Err(DataDirError::InUse {
                 folder: data.to_owned(),
             });
         }
@@ -93,7 +93,7 @@ fn verify_parts(
         }
     };
     let options = identity.store_options();
-    if let Err(error @ FolderError::PartLost { .. }) = check_parts(disk, data, &identity) {
+    if let Err(error @ DataDirError::PartLost { .. }) = check_parts(disk, data, &identity) {
         report.add("replica", [error]);
     }
     report.add(

@@ -1,6 +1,6 @@
 //! Query languages.
 
-use holdfast_lucene::{Analysis, Leaf, Operator, Parser, Place, Syntax, Wording};
+use holdfast_lucene::{Analysis, Leaf, Operator, Parser, Syntax, TermSlot, Wording};
 use holdfast_sql::{
     Budget, Catalog, Context, Dialect, Environment, Error, Field, FileName, Files, Moment, Name,
     Planner, Scanned, Statement, Table, Value,
@@ -10,15 +10,15 @@ use std::{cell::Cell, ops::Range, sync::LazyLock};
 struct Whitespace;
 
 impl Analysis for Whitespace {
-    fn places(&self, text: &str) -> Vec<Place> {
-        let place = |(word, position): (&str, u32)| Place {
+    fn places(&self, text: &str) -> Vec<TermSlot> {
+        let term = |(word, position): (&str, u32)| TermSlot {
             position,
             wordings: vec![Wording {
                 terms: vec![(0, word.to_owned())],
                 slack: 0,
             }],
         };
-        text.split_whitespace().zip(0..).map(place).collect()
+        text.split_whitespace().zip(0..).map(term).collect()
     }
 
     fn normalize(&self, text: &str) -> String {

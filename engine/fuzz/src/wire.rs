@@ -41,18 +41,18 @@ pub fn gnutella(input: &[u8]) -> Option<()> {
     }
 
     let mut tables = Receiver::default();
-    let mut each = |header: wire::Header, payload: &[u8]| {
+    let mut visit = |header: wire::Header, payload: &[u8]| {
         if header.kind == kind::TABLE {
             let _ = tables.take(payload, None);
         }
         gnutella_payload(payload);
         ControlFlow::Continue(())
     };
-    let _ = wire::Reader::inflating().read(input, &mut each);
+    let _ = wire::Reader::inflating().read(input, &mut visit);
     let mut reader = wire::Reader::default();
     input
         .chunks(100)
-        .try_for_each(|chunk| reader.read(chunk, &mut each))
+        .try_for_each(|chunk| reader.read(chunk, &mut visit))
         .ok()
 }
 
@@ -61,7 +61,7 @@ fn gnutella_payload(payload: &[u8]) {
     let _ = Push::read(payload).map(Push::to_bytes);
     let _ = Bye::read(payload).map(Bye::to_bytes);
     let _ = Vendor::read(payload).map(Vendor::to_bytes);
-    let _ = Query::read(payload).map(|query| (query.wanted(), query.to_bytes()));
+    let _ = Query::read(payload).map(|query| (query.requested_results(), query.to_bytes()));
     Keywords::new(&wire::text(payload), Extensions(payload).sha1());
     if let Ok(hit) = QueryHit::read(payload) {
         hit.is_firewalled();
@@ -142,7 +142,7 @@ pub fn yjs(input: &[u8]) -> Option<()> {
     let _ = edit.delete(&text, 2, 2);
     let _ = edit.delete(&"array".into(), 1, 1);
     let _ = edit.count("c", 1);
-    let _ = edit.place("t", "a", None, Some(1));
+    let _ = edit.move_node("t", "a", None, Some(1));
     let _ = edit.prune("t", "b");
     edit.add("s", &1.into(), Wins::Addition);
     edit.finish();

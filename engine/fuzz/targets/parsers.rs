@@ -6,8 +6,8 @@ use holdfast_fuzz::{TARGETS, Target};
 use std::sync::LazyLock;
 
 static TARGET: LazyLock<Target> = LazyLock::new(|| {
-    let wanted = std::env::var("HOLDFAST_FUZZ_TARGET").unwrap_or_default();
-    let found = TARGETS.iter().find(|(name, _)| *name == wanted);
+    let requested = std::env::var("HOLDFAST_FUZZ_TARGET").unwrap_or_default();
+    let found = TARGETS.iter().find(|(name, _)| *name == requested);
     found.expect("HOLDFAST_FUZZ_TARGET must name a target").1
 });
 

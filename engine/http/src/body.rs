@@ -80,15 +80,15 @@ impl Reader<'_> {
             transferred: Transferred::default(),
             stopped: None,
         };
-        while let Some(piece) = self.next(&mut body).await? {
-            output.transferred.encoded += piece.len() as u64;
+        while let Some(chunk) = self.next(&mut body).await? {
+            output.transferred.encoded += chunk.len() as u64;
             if output.transferred.encoded > self.limits.max_encoded {
                 return match is_prefix {
                     true => Ok(output.finish(true, false)),
                     false => Err(too_large),
                 };
             }
-            let pushed = decoder.push(&piece, &mut |piece| output.take(piece));
+            let pushed = decoder.push(&chunk, &mut |chunk| output.take(chunk));
             // A corrupt chunk fails the whole body, including the data that is already decoded.
             if pushed?.is_continue() {
                 continue;
@@ -192,21 +192,21 @@ struct Output {
 }
 
 impl Output {
-    fn take(&mut self, piece: &[u8]) -> ControlFlow<()> {
-        let decoded = self.transferred.decoded + piece.len() as u64;
+    fn take(&mut self, chunk: &[u8]) -> ControlFlow<()> {
+        let decoded = self.transferred.decoded + chunk.len() as u64;
         self.transferred.decoded = decoded;
         let allowed = self.transferred.encoded.saturating_mul(self.max_ratio);
         if decoded > allowed.max(FREE_DECODED_BYTES) {
             self.stopped = Some(Stopped::Bomb);
             return ControlFlow::Break(());
         }
-        let room = self.max - self.bytes.len() as u64;
-        if piece.len() as u64 > room {
-            self.bytes.extend_from_slice(&piece[..room as usize]);
+        let remaining = self.max - self.bytes.len() as u64;
+        if chunk.len() as u64 > remaining {
+            self.bytes.extend_from_slice(&chunk[..remaining as usize]);
             self.stopped = Some(Stopped::Full);
             return ControlFlow::Break(());
         }
-        self.bytes.extend_from_slice(piece);
+        self.bytes.extend_from_slice(chunk);
         ControlFlow::Continue(())
     }
 

@@ -20,7 +20,7 @@ use thiserror::Error;
 use url::Url;
 
 /// Maximum number of characters of an invalid `Location` to include in an error.
-const MAX_TOLD: usize = 200;
+const MAX_QUOTED_CHARS: usize = 200;
 
 /// An admission check that runs before every hop, including the first. This is where robots.txt is enforced.
 ///
@@ -267,7 +267,7 @@ fn location(head: &Head) -> Option<String> {
 
 fn resolve(base: &Url, location: &str, head: &Head) -> Result<Url, FetchError> {
     let bad = |detail: String| FetchError::BadRedirect {
-        location: location.chars().take(MAX_TOLD).collect(),
+        location: location.chars().take(MAX_QUOTED_CHARS).collect(),
         detail,
     };
     let mut all = head.headers.get_all(header::LOCATION).iter();

@@ -3,7 +3,7 @@
 use crate::{
     BodyPolicy, ClientConfig, ConfigError, FetchError, Head, Origin, Request, Response, Stage,
     chain,
-    exchange::{Call, Choose, Exchanger, Missed, Place},
+    exchange::{Call, Choose, Exchanger, Missed, OriginSlot},
     origin::Origins,
     pool::Pool,
     tls::{self, Roots},
@@ -181,16 +181,16 @@ impl Client {
                 false => exchanger.pool.reserve(&origin, &politeness).await?,
                 true => exchanger.pool.reserve_new().await?,
             };
-            let mut place = Place {
+            let mut slot = OriginSlot {
                 origin: &origin,
                 politeness: &politeness,
                 turn,
             };
             let began = host.now();
-            let exchange = exchanger.exchange(call, &mut place, reservation, choose);
-            let answered = host.timeout(*left, Box::pin(exchange)).await;
+            let exchange = exchanger.exchange(call, &mut slot, reservation, choose);
+            let result = host.timeout(*left, Box::pin(exchange)).await;
             *left = left.saturating_sub(host.now().since(began));
-            return match answered {
+            return match result {
                 Ok(Ok(mut response)) => {
                     response.timings.queue = began.since(came);
                     Ok(response)

@@ -13,7 +13,7 @@ use zstd::Zstd;
 /// Maximum number of stacked codings.
 const MAX_CODINGS: usize = 4;
 /// Size of a stage's output chunk, and so the maximum buffered between two stages.
-const PIECE_BYTES: usize = 16 * 1024;
+const CHUNK_BYTES: usize = 16 * 1024;
 
 /// An error from decoding a body.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -97,7 +97,7 @@ impl Decoder {
         sink: &mut dyn FnMut(&[u8]) -> ControlFlow<()>,
     ) -> Result<ControlFlow<()>, CodingError> {
         self.is_empty &= input.is_empty();
-        feed(&mut self.stages, input, &mut |piece| Ok(sink(piece)))
+        feed(&mut self.stages, input, &mut |chunk| Ok(sink(chunk)))
     }
 
     /// Signals the end of the body.
@@ -121,7 +121,7 @@ fn feed(stages: &mut [Stage], input: &[u8], sink: &mut Sink<'_>) -> Flow {
     match stages.split_first_mut() {
         None if input.is_empty() => Ok(ControlFlow::Continue(())),
         None => sink(input),
-        Some((first, rest)) => first.push(input, &mut |piece| feed(rest, piece, sink)),
+        Some((first, rest)) => first.push(input, &mut |chunk| feed(rest, chunk, sink)),
     }
 }
 
@@ -188,7 +188,7 @@ impl Brotli {
     }
 
     fn push(&mut self, input: &[u8], sink: &mut Sink<'_>) -> Flow {
-        let mut output = [0; PIECE_BYTES];
+        let mut output = [0; CHUNK_BYTES];
         let (mut available_in, mut input_offset) = (input.len(), 0);
         // Trailing bytes are ignored, as with the other codings.
         while !self.is_complete {

@@ -295,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn public_addresses_are_told_from_others() {
+    fn public_addresses_are_distinguished_from_others() {
         for ip in ["8.8.8.8", "100.63.0.1", "172.32.0.1", "2606:4700::1111"] {
             check(ip, true);
         }

@@ -313,10 +313,10 @@ fn cookie_date(text: &str) -> Option<UnixTime> {
     Some(UnixTime::from_nanos(nanos.clamp(0, u64::MAX.into()) as u64))
 }
 
-/// Parses the number at the start of a token. It must have `least` to `most` digits.
-fn leading_number(token: &str, least: usize, most: usize) -> Option<i16> {
+/// Parses the number at the start of a token. It must have `min` to `max` digits.
+fn leading_number(token: &str, min: usize, max: usize) -> Option<i16> {
     let digits = token.bytes().take_while(u8::is_ascii_digit).count();
-    if !(least..=most).contains(&digits) {
+    if !(min..=max).contains(&digits) {
         return None;
     }
     token[..digits].parse().ok()

@@ -310,14 +310,14 @@ fn from_h2(error: &h2::Error, context: Context) -> FetchError {
         return from_io(io, context);
     }
     if error.is_remote() {
-        let what = if error.is_go_away() {
+        let subject = if error.is_go_away() {
             "the connection"
         } else {
             "the stream"
         };
         let reason = error.reason().unwrap_or(h2::Reason::INTERNAL_ERROR);
         return FetchError::Reset {
-            detail: format!("HTTP/2 ended {what} with {reason:?}"),
+            detail: format!("HTTP/2 ended {subject} with {reason:?}"),
         };
     }
     FetchError::BadResponse {

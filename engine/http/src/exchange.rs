@@ -31,7 +31,7 @@ pub(crate) struct Call<'a> {
 }
 
 /// The origin of a request, and the slot that it holds there.
-pub(crate) struct Place<'a> {
+pub(crate) struct OriginSlot<'a> {
     pub origin: &'a Origin,
     pub politeness: &'a OriginState,
     pub turn: Turn,
@@ -72,17 +72,17 @@ impl Exchanger {
     pub async fn exchange(
         &self,
         call: &Call<'_>,
-        place: &mut Place<'_>,
+        slot: &mut OriginSlot<'_>,
         reservation: Reservation<'_>,
         choose: &Choose<'_>,
     ) -> Result<Response, Missed> {
         let path = path_and_query(call.url)?;
-        let (origin, politeness) = (place.origin, place.politeness);
+        let (origin, politeness) = (slot.origin, slot.politeness);
         let mut lease = self.pool.redeem(reservation, origin, politeness).await?;
         let began = self.host.now();
-        place.turn.start(began);
-        let answered = self.ask(&mut lease, call, origin, &path).await;
-        let may_repeat = match &answered {
+        slot.turn.start(began);
+        let result = self.send(&mut lease, call, origin, &path).await;
+        let may_repeat = match &result {
             Ok(_) => false,
             Err(Unanswered::Unsent(_)) => lease.is_reused,
             Err(Unanswered::Sent(error)) => {
@@ -90,7 +90,7 @@ impl Exchanger {
                 lease.is_reused && was_stale && call.method.is_idempotent()
             }
         };
-        let response = match answered {
+        let response = match result {
             Ok(response) => response,
             Err(Unanswered::Unsent(error) | Unanswered::Sent(error)) => {
                 lease.distrust();
@@ -146,7 +146,7 @@ impl Exchanger {
     }
 
     /// Sends the request and waits for the response head.
-    async fn ask(
+    async fn send(
         &self,
         lease: &mut Lease,
         call: &Call<'_>,
@@ -160,13 +160,13 @@ impl Exchanger {
         let request = self
             .request(call, origin, path, is_http2)
             .map_err(Unanswered::Unsent)?;
-        let answer = async {
+        let future = async {
             match sender {
                 Sender::One(sender) => sender.try_send_request(request).await,
                 Sender::Shared(sender) => sender.try_send_request(request).await,
             }
         };
-        match self.host.timeout(timeout, answer).await {
+        match self.host.timeout(timeout, future).await {
             Ok(Ok(response)) => Ok(response),
             Ok(Err(mut failure)) => {
                 let is_unsent = failure.take_message().is_some();

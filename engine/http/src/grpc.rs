@@ -89,9 +89,9 @@ pub fn framed(message: &[u8]) -> Bytes {
 #[derive(Debug)]
 pub struct Deframer {
     limit: usize,
-    /// The received bytes. At most one of `piece` and `joined` is non-empty, so a message within a single chunk is not
+    /// The received bytes. At most one of `chunk` and `joined` is non-empty, so a message within a single chunk is not
     /// copied.
-    piece: Bytes,
+    chunk: Bytes,
     joined: BytesMut,
 }
 
@@ -100,25 +100,25 @@ impl Deframer {
     pub fn new(limit: usize) -> Deframer {
         Deframer {
             limit,
-            piece: Bytes::new(),
+            chunk: Bytes::new(),
             joined: BytesMut::new(),
         }
     }
 
     /// Appends the next chunk of the body.
-    pub fn push(&mut self, piece: Bytes) {
+    pub fn push(&mut self, chunk: Bytes) {
         if self.is_empty() {
-            self.piece = piece;
+            self.chunk = chunk;
             return;
         }
-        let before = std::mem::take(&mut self.piece);
+        let before = std::mem::take(&mut self.chunk);
         self.joined.extend_from_slice(&before);
-        self.joined.extend_from_slice(&piece);
+        self.joined.extend_from_slice(&chunk);
     }
 
     /// Returns whether no data is buffered.
     pub fn is_empty(&self) -> bool {
-        self.piece.is_empty() && self.joined.is_empty()
+        self.chunk.is_empty() && self.joined.is_empty()
     }
 
     /// Removes and returns the next message, if it is complete.
@@ -126,9 +126,9 @@ impl Deframer {
     /// # Errors
     /// Fails if the prefix shows that the message is compressed or exceeds the limit.
     pub fn message(&mut self) -> Result<Option<Bytes>, Status> {
-        let waiting: &mut dyn Buf = match self.piece.is_empty() {
+        let waiting: &mut dyn Buf = match self.chunk.is_empty() {
             true => &mut self.joined,
-            false => &mut self.piece,
+            false => &mut self.chunk,
         };
         let Some([flag, len @ ..]) = waiting.chunk().first_chunk::<PREFIX_BYTES>() else {
             return Ok(None);
@@ -311,9 +311,9 @@ impl Replies {
                 self.stage = Status::read(&head.headers).map_or(Stage::Body(body), Stage::Ended);
             }
             Stage::Body(body) => match body.data().await.transpose()? {
-                Some(piece) => {
-                    body.flow_control().release_capacity(piece.len())?;
-                    self.messages.push(piece);
+                Some(chunk) => {
+                    body.flow_control().release_capacity(chunk.len())?;
+                    self.messages.push(chunk);
                 }
                 None => {
                     let end = body.trailers().await?.as_ref().and_then(Status::read);
@@ -337,8 +337,8 @@ mod tests {
         let body = sent.map(framed).concat();
         for size in 1..=body.len() {
             let (mut deframer, mut found) = (Deframer::new(40), Vec::new());
-            for piece in body.chunks(size) {
-                deframer.push(Bytes::copy_from_slice(piece));
+            for chunk in body.chunks(size) {
+                deframer.push(Bytes::copy_from_slice(chunk));
                 while let Some(message) = deframer.message().expect("within the limit") {
                     found.push(message);
                 }
@@ -349,11 +349,11 @@ mod tests {
     }
 
     #[test]
-    fn a_large_message_is_refused_by_its_prefix() {
+    fn a_large_message_is_rejected_by_its_prefix() {
         let mut deframer = Deframer::new(40);
         deframer.push(framed(&[0; 41]).slice(..PREFIX_BYTES));
-        let refused = deframer.message().expect_err("too large");
-        assert_eq!(refused.code, Status::RESOURCE_EXHAUSTED);
+        let error = deframer.message().expect_err("too large");
+        assert_eq!(error.code, Status::RESOURCE_EXHAUSTED);
     }
 
     #[test]

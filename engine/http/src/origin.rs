@@ -146,7 +146,7 @@ struct Pace {
     gap: Duration,
     has_own_gap: bool,
     /// The longest gap that any request has specified.
-    asked: Duration,
+    requested: Duration,
     last_start: Option<Moment>,
     /// The last start time on the wall clock. Used only by a planted bug.
     last_wall_start: Option<UnixTime>,
@@ -220,7 +220,7 @@ impl OriginState {
             pace: Mutex::new(Pace {
                 gap,
                 has_own_gap: false,
-                asked: Duration::ZERO,
+                requested: Duration::ZERO,
                 last_start: None,
                 last_wall_start: None,
                 blocked_until: Moment::ORIGIN,
@@ -287,7 +287,7 @@ impl OriginState {
                 };
                 if wait.is_zero() {
                     pace.last_start = Some(now);
-                    pace.asked = pace.asked.max(gap);
+                    pace.requested = pace.requested.max(gap);
                     return Turn {
                         origin: self.clone(),
                         _slot: slot,
@@ -390,7 +390,7 @@ fn evict(map: &mut BTreeMap<Origin, Arc<OriginState>>, now: Moment) {
         let before = map.len();
         map.retain(|_, state| {
             let pace = *state.pace();
-            let is_idle = Arc::strong_count(state) == 1 && pace.due(pace.asked) <= now;
+            let is_idle = Arc::strong_count(state) == 1 && pace.due(pace.requested) <= now;
             !is_idle || (pace.has_own_gap && !may_have_own_gap)
         });
         if map.len() < before {
@@ -427,7 +427,7 @@ mod tests {
         let second = Duration::from_secs(1);
         let origins = Origins::new(3, 1, second, None);
         let at = |seconds: u64| Moment::from_nanos(seconds * 1_000_000_000);
-        let held = origins
+        let in_use = origins
             .get(&origin("http://held.test"), at(0))
             .expect("room");
         origins
@@ -453,6 +453,6 @@ mod tests {
         origins
             .get(&origin("http://seven.test"), at(9))
             .expect("the block is over");
-        drop((held, six));
+        drop((in_use, six));
     }
 }

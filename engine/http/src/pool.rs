@@ -120,10 +120,9 @@ impl State {
 
     /// Finds the longest-idle connection. Returns the time it became idle, whether it is shared, and its origin.
     fn oldest(&self) -> Option<(Moment, bool, Origin)> {
-        let idle = self
-            .idle
-            .iter()
-            .filter_map(|(origin, kept)| Some((kept.first()?.since, false, origin.clone())));
+        let idle = self.idle.iter().filter_map(|(origin, connections)| {
+            Some((connections.first()?.since, false, origin.clone()))
+        });
         let shared = self.shared.iter().filter(|(_, shared)| shared.users == 0);
         let shared = shared.map(|(origin, shared)| (shared.since, true, origin.clone()));
         idle.chain(shared).min()
@@ -134,12 +133,12 @@ impl State {
         if is_shared {
             return Some((None, self.shared.remove(&origin)));
         }
-        let kept = self.idle.get_mut(&origin)?;
-        let taken = kept.remove(0);
-        if kept.is_empty() {
+        let connections = self.idle.get_mut(&origin)?;
+        let removed = connections.remove(0);
+        if connections.is_empty() {
             self.idle.remove(&origin);
         }
-        Some((Some(taken), None))
+        Some((Some(removed), None))
     }
 }
 
@@ -159,7 +158,7 @@ enum Kind {
 
 /// A pooled connection, or a permit to open a new one.
 pub(crate) enum Reservation<'a> {
-    Kept(Lease),
+    Pooled(Lease),
     /// A permit, plus the origin's connect lock if the new connection may be shared.
     New(
         OwnedSemaphorePermit,
@@ -264,22 +263,22 @@ impl Pool {
     ) -> Result<Reservation<'a>, FetchError> {
         let timeout = self.config.timeouts.queue;
         let reserved = self.host.timeout(timeout, async {
-            if let Some(lease) = self.take_kept(origin) {
-                return Reservation::Kept(lease);
+            if let Some(lease) = self.take_pooled(origin) {
+                return Reservation::Pooled(lease);
             }
             let may_share = origin.scheme() == Scheme::Https || self.config.plain == Plain::Http2;
-            let mut alone = None;
+            let mut connect_guard = None;
             if may_share && politeness.sharing() != Sharing::Single {
                 // One request connects while the others wait, because they can all share an HTTP/2 connection.
-                alone = Some(politeness.connecting.lock().await);
-                if let Some(lease) = self.take_kept(origin) {
-                    return Reservation::Kept(lease);
+                connect_guard = Some(politeness.connecting.lock().await);
+                if let Some(lease) = self.take_pooled(origin) {
+                    return Reservation::Pooled(lease);
                 }
                 if politeness.sharing() == Sharing::Single {
-                    alone = None;
+                    connect_guard = None;
                 }
             }
-            Reservation::New(self.permit().await, alone)
+            Reservation::New(self.permit().await, connect_guard)
         });
         reserved.await.map_err(|_| FetchError::Timeout {
             stage: Stage::Queue,
@@ -294,17 +293,17 @@ impl Pool {
         origin: &Origin,
         politeness: &OriginState,
     ) -> Result<Lease, FetchError> {
-        let (permit, alone) = match reservation {
-            Reservation::Kept(lease) => return Ok(lease),
-            Reservation::New(permit, alone) => (permit, alone),
+        let (permit, connect_guard) = match reservation {
+            Reservation::Pooled(lease) => return Ok(lease),
+            Reservation::New(permit, connect_guard) => (permit, connect_guard),
         };
-        let made = self.connect(permit, origin, politeness).await;
-        if made.is_err() {
+        let connected = self.connect(permit, origin, politeness).await;
+        if connected.is_err() {
             // Let the other requests connect concurrently instead of failing one at a time.
             politeness.set_sharing(Sharing::Single);
         }
-        drop(alone);
-        made
+        drop(connect_guard);
+        connected
     }
 
     /// Reserves a permit for a new connection, ignoring pooled ones.
@@ -352,9 +351,9 @@ impl Pool {
                 let id = self.share(origin, sender.clone(), about);
                 Kind::Shared(sender, id)
             }
-            one => {
+            single => {
                 politeness.set_sharing(Sharing::Single);
-                one
+                single
             }
         };
         Ok(Lease {
@@ -533,12 +532,12 @@ impl Pool {
         Ok(Kind::One(sender, task))
     }
 
-    fn take_kept(self: &Arc<Self>, origin: &Origin) -> Option<Lease> {
+    fn take_pooled(self: &Arc<Self>, origin: &Origin) -> Option<Lease> {
         let oldest = self.host.now();
         let is_fresh = |since: Moment| oldest.since(since) < self.config.timeouts.idle;
         let mut stale = Vec::new();
         let mut stale_shared = None;
-        let kept = {
+        let pooled = {
             let mut state = self.state();
             let mut found = None;
             if let Some(shared) = state.shared.get_mut(origin) {
@@ -552,23 +551,23 @@ impl Pool {
                 }
             }
             if found.is_none()
-                && let Some(kept) = state.idle.get_mut(origin)
+                && let Some(pooled) = state.idle.get_mut(origin)
             {
-                while let Some(idle) = kept.pop() {
+                while let Some(idle) = pooled.pop() {
                     if is_fresh(idle.since) && idle.sender.is_ready() {
                         found = Some((Kind::One(idle.sender, idle.task), idle.about.reused()));
                         break;
                     }
                     stale.push(idle);
                 }
-                if kept.is_empty() {
+                if pooled.is_empty() {
                     state.idle.remove(origin);
                 }
             }
             found
         };
         drop((stale, stale_shared));
-        kept.map(|(kind, about)| Lease {
+        pooled.map(|(kind, about)| Lease {
             pool: self.clone(),
             origin: origin.clone(),
             about,
@@ -605,8 +604,8 @@ impl Pool {
             shared.users -= 1;
             shared.since = self.host.now();
             let is_unused = shared.users == 0;
-            let is_wanted = !shared.sender.is_closed() && !self.is_starved();
-            if is_unused && !is_wanted {
+            let is_reusable = !shared.sender.is_closed() && !self.is_starved();
+            if is_unused && !is_reusable {
                 dropped = state.shared.remove(origin);
             }
         }

@@ -146,10 +146,13 @@ mod tests {
             with("x", &"y".repeat(40_000)),
             Err(RequestError::TooMany)
         ));
-        let mut many = request();
+        let mut oversized = request();
         for n in 0..MAX_HEADERS {
-            many = many.header("x", &n.to_string()).expect("room");
+            oversized = oversized.header("x", &n.to_string()).expect("room");
         }
-        assert!(matches!(many.header("x", "y"), Err(RequestError::TooMany)));
+        assert!(matches!(
+            oversized.header("x", "y"),
+            Err(RequestError::TooMany)
+        ));
     }
 }

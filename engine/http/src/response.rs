@@ -125,8 +125,8 @@ mod tests {
         check(" 0 ", 0, Some(0));
         check("86401", 0, Some(86_400));
         check("99999999999999999999999", 0, Some(86_400));
-        for wrong in ["", "-1", "+1", "1.5", "1s", "soon", "1, 2"] {
-            check(wrong, 0, None);
+        for invalid in ["", "-1", "+1", "1.5", "1s", "soon", "1, 2"] {
+            check(invalid, 0, None);
         }
         assert_eq!(parse(b"12\xb3", UnixTime::from_nanos(0)), None);
         assert_eq!(

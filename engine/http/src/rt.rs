@@ -255,8 +255,8 @@ mod tests {
         runtime.block_on(test(io, far));
     }
 
-    async fn read(io: &mut HostIo<DuplexStream>, most: usize) -> Vec<u8> {
-        let mut memory = vec![MaybeUninit::uninit(); most];
+    async fn read(io: &mut HostIo<DuplexStream>, limit: usize) -> Vec<u8> {
+        let mut memory = vec![MaybeUninit::uninit(); limit];
         let mut buffer = HyperBuf::uninit(&mut memory);
         poll_fn(|cx| Pin::new(&mut *io).poll_read(cx, buffer.unfilled()))
             .await
@@ -288,7 +288,7 @@ mod tests {
                     .expect("it ends");
                 drop(io);
             };
-            let talk = async {
+            let writer = async {
                 far.write_all(b"far more than the pipe has room for")
                     .await
                     .expect("it is read");
@@ -299,7 +299,7 @@ mod tests {
                 );
                 drop(far);
             };
-            tokio::join!(close, talk);
+            tokio::join!(close, writer);
         });
     }
 
@@ -308,8 +308,8 @@ mod tests {
         use tokio::io::AsyncReadExt;
         run(|mut io, mut far| async move {
             assert!(io.is_write_vectored(), "as the pipe is");
-            let mut write = async |pieces: &[&[u8]]| {
-                let slices: Vec<IoSlice<'_>> = pieces.iter().map(|p| IoSlice::new(p)).collect();
+            let mut write = async |chunks: &[&[u8]]| {
+                let slices: Vec<IoSlice<'_>> = chunks.iter().map(|p| IoSlice::new(p)).collect();
                 poll_fn(|cx| Pin::new(&mut io).poll_write_vectored(cx, &slices)).await
             };
             // The pipe takes one slice or more at a time, as it likes.
@@ -320,9 +320,9 @@ mod tests {
             }
             let stalled = write(&[b"no room"]).await.expect_err("nobody reads");
             assert_eq!(stalled.kind(), io::ErrorKind::TimedOut);
-            let mut taken = [0; 8];
-            far.read_exact(&mut taken).await.expect("it was written");
-            assert_eq!(&taken, b"abcdefgh");
+            let mut received = [0; 8];
+            far.read_exact(&mut received).await.expect("it was written");
+            assert_eq!(&received, b"abcdefgh");
             assert_eq!(write(&[b"room"]).await.expect("there is room"), 4);
         });
     }

@@ -37,8 +37,8 @@ pub fn request(client: &Client, url: &str, secret: &str, id: &str, body: &str) -
 pub fn send<'a>(client: &'a Client, request: &'a Request) -> BoxFuture<'a, Result<(), String>> {
     Box::pin(async move {
         match client.send(request, &|_| BodyPolicy::Discard).await {
-            Ok(answer) if answer.head.status.is_success() => Ok(()),
-            Ok(answer) => Err(format!("the server returned {}", answer.head.status)),
+            Ok(response) if response.head.status.is_success() => Ok(()),
+            Ok(response) => Err(format!("the server returned {}", response.head.status)),
             Err(error) => Err(error.to_string()),
         }
     })

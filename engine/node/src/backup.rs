@@ -1,7 +1,8 @@
 //! Backups: one file with the data of all services. [`holdfast_cluster::backup`] describes the format.
 
+pub use crate::compat::backup_aliases::*;
 pub use holdfast_cluster::backup::{
-    BackupError, Decoder, Frame, Head, MAGIC, Place, Target, check,
+    BackupError, Decoder, Frame, GroupPosition, Head, MAGIC, Target, check,
 };
 
 use crate::services::CATALOG;

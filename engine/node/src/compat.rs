@@ -269,3 +269,27 @@ pub(crate) mod etcd_settings {
         }
     }
 }
+
+pub(crate) mod etcd_flags_aliases {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `Invocation`")]
+    pub use crate::etcd_flags::Invocation as Asked;
+}
+
+pub(crate) mod backup_aliases {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `GroupPosition`")]
+    pub use crate::backup::GroupPosition as Place;
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `data_dir`")]
+pub use crate::data_dir as folder;
+
+impl Node {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `data_dir_lost`")]
+    pub fn folder_lost(&self) -> BoxFuture<'static, String> {
+        self.data_dir_lost()
+    }
+}

@@ -1,6 +1,6 @@
 use holdfast_api::launch::LaunchError;
 use holdfast_cluster::{
-    bootstrap::JoinError, config::ConfigError, credentials::CredentialError, folder::FolderError,
+    bootstrap::JoinError, config::ConfigError, credentials::CredentialError, data_dir::DataDirError,
 };
 use holdfast_replica::{StartError, StoreError, left_behind};
 use holdfast_runtime::LaunchFailure;
@@ -14,7 +14,7 @@ pub enum NodeError {
     Config(#[from] ConfigError),
     /// The data directory cannot be used.
     #[error(transparent)]
-    Folder(#[from] FolderError),
+    Folder(#[from] DataDirError),
     /// The client address cannot be bound.
     #[error("cannot listen for clients on {address}: {error}")]
     Listen {
@@ -240,7 +240,7 @@ impl NodeError {
     /// Returns advice for the operator, unless the message already includes it.
     pub fn advice(&self) -> Option<String> {
         let listen = |key: &str, error: &io::Error| {
-            let why = match error.kind() {
+            let reason = match error.kind() {
                 io::ErrorKind::AddrInUse => {
                     "Another program or node is using that address: stop it, or choose another address"
                 }
@@ -252,7 +252,7 @@ impl NodeError {
                 }
                 _ => "Choose another address",
             };
-            format!("{why} ({key})")
+            format!("{reason} ({key})")
         };
         match self {
             NodeError::Listen { error, .. } => Some(listen("--listen, node.listen", error)),
@@ -265,37 +265,37 @@ impl NodeError {
             NodeError::Replica(StartError::Listen { error, .. }) => {
                 Some(listen("--peer-listen, node.peer_listen", error))
             }
-            NodeError::Folder(FolderError::OtherCluster { found, found_id, expected, .. }) if found == expected => {
+            NodeError::Folder(DataDirError::OtherCluster { found, found_id, expected, .. }) if found == expected => {
                 let id = u64::from_str_radix(found_id, 16).ok()?;
                 Some(format!("Start with cluster.id = {id}, or with another data directory"))
             }
             NodeError::Tls { detail, .. } if detail.contains("Permission denied") => {
                 Some("Change the file's owner to the user who runs the node (chown)".to_owned())
             }
-            NodeError::Folder(FolderError::OtherCluster { found, .. }) => Some(format!(
+            NodeError::Folder(DataDirError::OtherCluster { found, .. }) => Some(format!(
                 "Start with --cluster-name {found} (cluster.name), or with another data directory"
             )),
-            NodeError::Folder(FolderError::OtherNode { found, .. }) => Some(format!(
+            NodeError::Folder(DataDirError::OtherNode { found, .. }) => Some(format!(
                 "Start with --id {found} (node.id), or with another data directory"
             )),
             NodeError::OtherData { .. } | NodeError::BeganAnew { .. } => Some(
                 "However, if this directory was restored from a backup, keep it: stop those nodes, and give them empty directories".to_owned(),
             ),
-            NodeError::Folder(FolderError::OtherFormat { .. }) => {
+            NodeError::Folder(DataDirError::OtherFormat { .. }) => {
                 Some("Use the version of the engine that wrote it".to_owned())
             }
             NodeError::Replica(StartError::Store {
                 error: StoreError::Refused(_),
                 ..
             })
-            | NodeError::Folder(FolderError::Replica {
+            | NodeError::Folder(DataDirError::Replica {
                 error: StoreError::Refused(_),
                 ..
             }) => None,
             NodeError::Tables { error: holdfast_tables::DatabaseError::Disk(error), .. } if error.kind() == io::ErrorKind::Unsupported => None,
-            NodeError::Folder(FolderError::PartLost { .. }) => Some(MISSING_PART_ADVICE.to_owned()),
-            NodeError::Folder(FolderError::Disk { .. }) => advice_on_storage(&self.to_string()),
-            NodeError::Folder(FolderError::Damaged { .. } | FolderError::Replica { .. })
+            NodeError::Folder(DataDirError::PartLost { .. }) => Some(MISSING_PART_ADVICE.to_owned()),
+            NodeError::Folder(DataDirError::Disk { .. }) => advice_on_storage(&self.to_string()),
+            NodeError::Folder(DataDirError::Damaged { .. } | DataDirError::Replica { .. })
             | NodeError::Replica(StartError::Store { .. })
             | NodeError::Tables { .. } => {
                 let message = self.to_string();

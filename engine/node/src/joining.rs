@@ -8,7 +8,7 @@ use crate::{
     error::NodeError,
 };
 use holdfast_cluster::{
-    bootstrap::same_cluster_check, credentials::Credentials, folder::Identity, known_peers,
+    bootstrap::same_cluster_check, credentials::Credentials, data_dir::Identity, known_peers,
 };
 use holdfast_host::Host;
 use holdfast_replica::meet;
@@ -73,10 +73,10 @@ pub async fn probe_members(host: &Host, config: &EngineConfig) -> Result<Welcome
         Welcome::Nobody,
     );
     for (peer, address) in config.members().into_iter().filter(|(id, _)| *id != own) {
-        let met = host.timeout(TIMEOUT, meet(&host, own, peer, &address));
-        let met = met.await;
-        match met {
-            Ok(Ok(met)) if is_same_cluster(&met) => return Ok(Welcome::Member),
+        let info = host.timeout(TIMEOUT, meet(&host, own, peer, &address));
+        let info = info.await;
+        match info {
+            Ok(Ok(info)) if is_same_cluster(&info) => return Ok(Welcome::Member),
             Ok(Ok(_)) => welcome = Welcome::Stranger(address),
             _ => {}
         }

@@ -100,7 +100,7 @@ pub use holdfast_api as http;
 pub use holdfast_api::{audit, metrics};
 pub use holdfast_client::{self as client, wire};
 pub use holdfast_cluster::{
-    Mutant, folder,
+    Mutant, data_dir,
     recover::{Alone, RecoverError, data_of, groups_of, recover_alone},
 };
 pub use holdfast_host::race;

@@ -114,7 +114,7 @@ impl Node {
 
     /// Waits until the data directory disappears because it was removed, moved or hidden by a mount. While waiting, it
     /// also seals the directory against older programs once they could no longer read it.
-    pub fn folder_lost(&self) -> BoxFuture<'static, String> {
+    pub fn data_dir_lost(&self) -> BoxFuture<'static, String> {
         self.0.data_dir_lost()
     }
 

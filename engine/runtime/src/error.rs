@@ -1,6 +1,6 @@
 use holdfast_api::launch::LaunchError;
 use holdfast_cluster::{
-    bootstrap::JoinError, config::ConfigError, credentials::CredentialError, folder::FolderError,
+    bootstrap::JoinError, config::ConfigError, credentials::CredentialError, data_dir::DataDirError,
 };
 use holdfast_replica::StartError;
 use holdfast_tables::DatabaseError;
@@ -41,8 +41,8 @@ pub enum LaunchFailure {
     Service(#[from] LaunchError),
 }
 
-impl From<FolderError> for LaunchFailure {
-    fn from(error: FolderError) -> Self {
+impl From<DataDirError> for LaunchFailure {
+    fn from(error: DataDirError) -> Self {
         LaunchFailure::Join(error.into())
     }
 }
@@ -56,10 +56,10 @@ impl From<StartError> for LaunchFailure {
 impl LaunchFailure {
     /// Returns whether the first group's files or the identity file are corrupt or missing.
     pub(crate) fn is_corruption(&self) -> bool {
-        let is_corrupt = |error: &FolderError| {
+        let is_corrupt = |error: &DataDirError| {
             matches!(
                 error,
-                FolderError::Damaged { .. } | FolderError::PartLost { .. }
+                DataDirError::Damaged { .. } | DataDirError::PartLost { .. }
             )
         };
         match self {

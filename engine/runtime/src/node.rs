@@ -6,7 +6,7 @@ use holdfast_api::budget::Capacity;
 use holdfast_cluster::{
     bootstrap, budgets,
     credentials::Credentials,
-    folder::{DataFolder, Identity},
+    data_dir::{DataDir, Identity},
     known_peers, repair,
     replica::record_cluster_version,
     supervision,
@@ -29,7 +29,7 @@ const DATA_DIR_POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// All of its I/O goes through its [`Host`], so the same code runs in production and in simulation.
 pub struct Node {
     host: Host,
-    data_dir: DataFolder,
+    data_dir: DataDir,
     parts: Parts,
     lame_duck: Duration,
 }
@@ -208,7 +208,7 @@ impl Node {
             load(host, config, &launchers, &Hooks::default()).await?;
             let (cluster, path) = (&config.cluster, config.node.data.clone());
             let own = Identity::new(&cluster.name, cluster.identity(), config.node.id, []);
-            host.blocking(move |disk| DataFolder::check(disk, &path, &own))
+            host.blocking(move |disk| DataDir::check(disk, &path, &own))
                 .await?;
             let mut warnings = credentials.warnings();
             for launcher in &launchers {

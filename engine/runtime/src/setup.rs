@@ -1,7 +1,7 @@
 //! Converts the configuration to the settings of the first group and its tables.
 
 use crate::{BaseConfig, Hooks, LaunchFailure};
-use holdfast_cluster::{Catalog, folder::DataFolder, replica::MAX_COMMAND_BYTES};
+use holdfast_cluster::{Catalog, data_dir::DataDir, replica::MAX_COMMAND_BYTES};
 use holdfast_host::Host;
 use holdfast_raft::{Config, Membership};
 use holdfast_replica::{Mutant, ReplicaConfig, Settings};
@@ -13,7 +13,7 @@ const TABLES_CACHE_KIB: u32 = 16 << 10;
 /// Timeout after which an unacknowledged snapshot chunk is sent again.
 const SNAPSHOT_RETRY: Duration = Duration::from_secs(2);
 /// The amount of log that a leader retains for a responsive follower, as a multiple of `raft.snapshot_bytes`.
-const SNAPSHOTS_HELD: u64 = 4;
+const SNAPSHOTS_RETAINED: u64 = 4;
 
 /// Opens the tables of the first group.
 ///
@@ -22,7 +22,7 @@ const SNAPSHOTS_HELD: u64 = 4;
 pub async fn open_tables(
     host: &Host,
     catalog: &Catalog,
-    data_dir: &DataFolder,
+    data_dir: &DataDir,
     hooks: &Hooks,
 ) -> Result<Tables, LaunchFailure> {
     let options = TablesOptions {
@@ -43,7 +43,7 @@ pub async fn open_tables(
 }
 
 /// Returns the configuration of the first group's replica.
-pub fn replica_config(config: &BaseConfig, data_dir: &DataFolder, hooks: &Hooks) -> ReplicaConfig {
+pub fn replica_config(config: &BaseConfig, data_dir: &DataDir, hooks: &Hooks) -> ReplicaConfig {
     ReplicaConfig {
         cluster: config.group_of(data_dir.members()),
         listen: config.node.peer_listen,
@@ -90,7 +90,7 @@ pub fn first_group_settings(
         snapshot_entries: raft.snapshot_entries,
         snapshot_bytes: raft.snapshot_bytes,
         keep_entries: raft.keep_entries,
-        hold_bytes: raft.snapshot_bytes.saturating_mul(SNAPSHOTS_HELD),
+        hold_bytes: raft.snapshot_bytes.saturating_mul(SNAPSHOTS_RETAINED),
         snapshot_retry: nanos(SNAPSHOT_RETRY),
         snapshot_window: hooks.snapshot_window,
         mutant: hooks.mutant,

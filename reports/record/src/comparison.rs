@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::compat::comparison_aliases::*;
+
 /// The results of all strategies.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Comparison {
@@ -33,12 +35,12 @@ pub struct Way {
     /// The messages per node and hour that maintain the strategy's index.
     pub upkeep: f64,
     /// The outcome of each search, in the order of [`Comparison::matches`].
-    pub answers: Vec<Answer>,
+    pub answers: Vec<SearchOutcome>,
 }
 
 /// The cost and results of one search.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Answer {
+pub struct SearchOutcome {
     /// The number of query messages.
     pub queries: u32,
     /// The number of reply messages, counting every hop.
@@ -70,46 +72,47 @@ pub struct Figures {
     pub hops: f64,
     /// The median time until the first result, in milliseconds.
     pub first_ms: u32,
-    /// The median of [`Answer::enough_ms`].
+    /// The median of [`SearchOutcome::enough_ms`].
     pub enough_ms: u32,
 }
 
 impl Comparison {
     /// Aggregates a strategy's outcomes over the searches whose number of copies `is_counted` accepts.
-    pub fn figures(&self, way: &Way, is_counted: impl Fn(u32) -> bool) -> Figures {
+    pub fn figures(&self, strategy: &Way, is_counted: impl Fn(u32) -> bool) -> Figures {
         let flooded = self.ways.first().map_or(&[][..], |first| &first.answers);
-        let all = self.matches.iter().zip(&way.answers).zip(flooded);
-        let counted: Vec<(u32, &Answer)> = all
+        let all = self.matches.iter().zip(&strategy.answers).zip(flooded);
+        let counted: Vec<(u32, &SearchOutcome)> = all
             .filter(|((copies, _), flooded)| flooded.results > 0 && is_counted(**copies))
-            .map(|((copies, answer), _)| (*copies, answer))
+            .map(|((copies, outcome), _)| (*copies, outcome))
             .collect();
-        let mean = |value: &dyn Fn(u32, &Answer) -> Option<f64>| {
+        let mean = |value: &dyn Fn(u32, &SearchOutcome) -> Option<f64>| {
             let values = counted
                 .iter()
-                .filter_map(|(copies, answer)| value(*copies, answer));
-            let (sum, count) =
-                values.fold((0.0, 0.0), |(sum, count), one| (sum + one, count + 1.0));
+                .filter_map(|(copies, outcome)| value(*copies, outcome));
+            let (sum, count) = values.fold((0.0, 0.0), |(sum, count), sample| {
+                (sum + sample, count + 1.0)
+            });
             sum / f64::max(count, 1.0)
         };
-        let median = |value: fn(&Answer) -> Option<u32>| {
+        let median = |value: fn(&SearchOutcome) -> Option<u32>| {
             let mut values: Vec<u32> = counted
                 .iter()
-                .filter_map(|(_, answer)| value(answer))
+                .filter_map(|(_, outcome)| value(outcome))
                 .collect();
             values.sort_unstable();
             values.get(values.len() / 2).copied().unwrap_or(0)
         };
         Figures {
             questions: counted.len(),
-            messages: mean(&|_, answer| Some((answer.queries + answer.replies).into())),
-            queries: mean(&|_, answer| Some(answer.queries.into())),
-            satisfied: mean(&|copies, answer| {
-                Some(u8::from(answer.results >= copies.min(self.wanted)).into())
+            messages: mean(&|_, outcome| Some((outcome.queries + outcome.replies).into())),
+            queries: mean(&|_, outcome| Some(outcome.queries.into())),
+            satisfied: mean(&|copies, outcome| {
+                Some(u8::from(outcome.results >= copies.min(self.wanted)).into())
             }),
-            found: mean(&|copies, answer| Some(f64::from(answer.results) / f64::from(copies))),
-            hops: mean(&|_, answer| answer.hops.map(f64::from)),
-            first_ms: median(|answer| answer.first_ms),
-            enough_ms: median(|answer| answer.enough_ms),
+            found: mean(&|copies, outcome| Some(f64::from(outcome.results) / f64::from(copies))),
+            hops: mean(&|_, outcome| outcome.hops.map(f64::from)),
+            first_ms: median(|outcome| outcome.first_ms),
+            enough_ms: median(|outcome| outcome.enough_ms),
         }
     }
 }

@@ -7,17 +7,18 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 pub mod comparison;
+mod compat;
 pub mod coverage;
 #[doc(hidden)]
 pub mod log_line;
 #[doc(hidden)]
 pub mod needs;
-mod portrait;
+mod overlay_summary;
 pub mod text;
 pub mod what_if;
 pub mod worker;
 
-pub use portrait::{Moment, Portrait, PortraitNode, Walk, WalkStep};
+pub use overlay_summary::{Moment, Portrait, PortraitNode, Walk, WalkStep};
 
 /// The simulator that ran a seed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -102,13 +103,13 @@ impl Failure {
     /// Returns whether two failures appear to be the same bug: the same property and, for a panic, the same source
     /// location.
     pub fn is_like(&self, other: &Failure) -> bool {
-        let place = |failure: &Failure| {
+        let location = |failure: &Failure| {
             let words = failure.message.split_whitespace();
-            let mut places = words.filter(|word| word.contains(".rs:"));
-            places.next().map(str::to_owned)
+            let mut locations = words.filter(|word| word.contains(".rs:"));
+            locations.next().map(str::to_owned)
         };
         self.property == other.property
-            && (self.property != "no-panic" || place(self) == place(other))
+            && (self.property != "no-panic" || location(self) == location(other))
     }
 }
 

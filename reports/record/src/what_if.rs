@@ -58,8 +58,11 @@ pub struct Sweep {
 /// `end_ns`.
 pub fn longest_outage(samples: &[Sample], end_ns: u64) -> (u64, u64) {
     let start = samples.iter().map(|sample| sample.at_ns).min().unwrap_or(0);
-    let writes = samples.iter().filter(|it| it.is_write && it.is_ok);
-    let mut times = Vec::from_iter(writes.map(|it| (it.at_ns + it.latency_ns).min(end_ns)));
+    let writes = samples
+        .iter()
+        .filter(|sample| sample.is_write && sample.is_ok);
+    let mut times =
+        Vec::from_iter(writes.map(|sample| (sample.at_ns + sample.latency_ns).min(end_ns)));
     times.extend([start, end_ns]);
     times.sort_unstable();
 

@@ -41,8 +41,8 @@ fn report(input: &Path) -> Result<(), ReportError> {
     let mut header = vec![(sweep.setting.as_str(), Align::Left)];
     header.extend(WHAT_IF_COLUMNS.map(|column| (column, Align::Right)));
     let mut table = Table::new(&header);
-    for one in &series {
-        table.row([vec![one.value.clone()], what_if_cells(one)].concat());
+    for variant in &series {
+        table.row([vec![variant.value.clone()], what_if_cells(variant)].concat());
     }
     println!("\n{table}\nCPU time is not modelled.");
     println!(

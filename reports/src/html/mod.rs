@@ -8,8 +8,8 @@
 mod chart;
 mod columns;
 mod comparison;
+mod overlay_summary;
 mod overview;
-mod portrait;
 #[cfg(feature = "polars")]
 mod what_if;
 
@@ -50,7 +50,7 @@ pub struct Page<'a> {
 pub fn page(page: &Page<'_>) -> String {
     match &page.timeline.portrait {
         Some(overlay) => {
-            let pictures = portrait::pictures(overlay);
+            let pictures = overlay_summary::pictures(overlay);
             OverlayPage { page, pictures }.to_string()
         }
         None => {

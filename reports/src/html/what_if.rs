@@ -75,7 +75,7 @@ const CHARTS: [Chart; 4] = [
             series
                 .over_time
                 .iter()
-                .map(|(at, it)| (*at, it.availability))
+                .map(|(at, statistics)| (*at, statistics.availability))
                 .collect()
         },
     },
@@ -104,7 +104,7 @@ const CHARTS: [Chart; 4] = [
             series
                 .over_time
                 .iter()
-                .filter_map(|(at, it)| Some((*at, latency(it, 99.0)?)))
+                .filter_map(|(at, statistics)| Some((*at, latency(statistics, 99.0)?)))
                 .collect()
         },
     },
@@ -143,10 +143,10 @@ impl WhatIfPage<'_> {
         };
 
         let faults = self.sweep.faults.iter().filter(|_| chart.labels[0] == TIME);
-        let bands = faults.map(|it| {
+        let bands = faults.map(|fault| {
             (
-                it.at_ns as f64 / 1e9..it.until_ns as f64 / 1e9,
-                it.name.as_str(),
+                fault.at_ns as f64 / 1e9..fault.until_ns as f64 / 1e9,
+                fault.name.as_str(),
             )
         });
         let lines = Lines {

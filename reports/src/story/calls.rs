@@ -49,7 +49,10 @@ impl Call<'_> {
 
     /// Returns the result, without the name of the server that it may start with.
     pub(super) fn result(&self) -> &str {
-        let result = self.label.split_once(" -> ").map_or("", |(_, it)| it);
+        let result = self
+            .label
+            .split_once(" -> ")
+            .map_or("", |(_, result)| result);
         let is_server =
             |word: &str| !word.contains(' ') && word.ends_with(|c: char| c.is_ascii_digit());
         match result.split_once(": ") {
@@ -68,7 +71,7 @@ impl Call<'_> {
         let label = match self.label.split_once(" -> ") {
             Some((request, result)) => {
                 let result = failures::without_boilerplate(result);
-                let [request, result] = [request, &result].map(|it| truncate(it, LONGEST / 2));
+                let [request, result] = [request, &result].map(|text| truncate(text, LONGEST / 2));
                 format!("{request} -> {result}")
             }
             None => truncate(&self.label, LONGEST),
@@ -185,8 +188,8 @@ impl<'a> Calls<'a> {
         } else {
             0
         };
-        let room = MAX_CALLS - shown.len();
-        shown.extend(others.into_iter().take(limit.min(room)));
+        let remaining = MAX_CALLS - shown.len();
+        shown.extend(others.into_iter().take(limit.min(remaining)));
         shown
     }
 

@@ -100,7 +100,7 @@ pub(super) fn lines(run: &Run<'_>, calls: &Calls<'_>) -> Vec<Line> {
         let scores = similar
             .iter()
             .zip(0..)
-            .map(|(it, rank)| (*it, it.score - REPETITION * f64::from(rank)));
+            .map(|(entry, rank)| (*entry, entry.score - REPETITION * f64::from(rank)));
         ranked.extend(scores.take_while(|(_, score)| *score >= MIN_SCORE));
     }
     ranked.sort_by(|a, b| b.1.total_cmp(&a.1));
@@ -112,7 +112,9 @@ pub(super) fn lines(run: &Run<'_>, calls: &Calls<'_>) -> Vec<Line> {
         let lanes = run.names(&candidate.lanes);
         let mut text = format!("{lanes}: {}", truncate(&candidate.text, LONGEST / 2));
         if let Some(similar) = kinds.remove(&*candidate.kind) {
-            let shown = ranked.iter().filter(|(it, _)| it.kind == candidate.kind);
+            let shown = ranked
+                .iter()
+                .filter(|(entry, _)| entry.kind == candidate.kind);
             let omitted = similar.len() - shown.count();
             if omitted > 0 {
                 text += &format!(" ({omitted} similar omitted)");
@@ -220,7 +222,7 @@ fn kind(text: &str) -> String {
 fn add_context(run: &Run<'_>, calls: &Calls<'_>, candidates: &mut [Candidate]) {
     let ratings = calls
         .subject
-        .rate(candidates.iter().map(|it| it.text.as_str()));
+        .rate(candidates.iter().map(|candidate| candidate.text.as_str()));
     let periods = Vec::from_iter(calls.shown().map(|call| call.at..=call.end()));
     let lane = run.violation.as_ref().and_then(|violation| violation.lane);
     let start = calls.start().into_iter().chain(run.first_fault()).min();
@@ -252,7 +254,10 @@ fn add_context(run: &Run<'_>, calls: &Calls<'_>, candidates: &mut [Candidate]) {
 
     // The last event of a client that has not returned shows what it was doing.
     for lane in (0..run.timeline.lanes.len() as u32).filter(|lane| run.is_named(*lane)) {
-        if let Some(last) = candidates.iter_mut().rfind(|it| it.lanes.contains(&lane)) {
+        if let Some(last) = candidates
+            .iter_mut()
+            .rfind(|candidate| candidate.lanes.contains(&lane))
+        {
             last.score += 2.0 * ERROR;
         }
     }

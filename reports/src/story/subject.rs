@@ -80,12 +80,14 @@ impl Subject {
                 .map(|terms| relevance(terms, &weights))
                 .enumerate();
             let best = rated
-                .filter(|(index, it)| it.identifiers >= threshold && texts[*index].1 > 0.0)
-                .map(|(index, it)| {
+                .filter(|(index, relevance)| {
+                    relevance.identifiers >= threshold && texts[*index].1 > 0.0
+                })
+                .map(|(index, relevance)| {
                     (
                         index,
-                        it.identifiers,
-                        (it.identifiers + it.words) * texts[index].1,
+                        relevance.identifiers,
+                        (relevance.identifiers + relevance.words) * texts[index].1,
                     )
                 })
                 .max_by(|a, b| a.2.total_cmp(&b.2));

@@ -62,7 +62,7 @@ impl Bare {
     }
 
     /// Opens one connection per requester, or a single shared connection for HTTP/2.
-    pub async fn many(
+    pub async fn connect_many(
         host: &Host,
         address: SocketAddr,
         plain: Plain,
@@ -80,7 +80,7 @@ impl Bare {
     }
 
     /// Sends a request and returns the response body.
-    pub async fn ask(&mut self, request: Request<Full<Bytes>>) -> Result<Bytes> {
+    pub async fn send(&mut self, request: Request<Full<Bytes>>) -> Result<Bytes> {
         let response = match self {
             Bare::Http1(sender) => {
                 let mut sender = sender.lock().await;

@@ -1,7 +1,7 @@
 //! Measures the cost of page checksums. One baseline is another database in our VFS, which verifies only the files of the
 //! [`Database`] that calls it. The other is plain SQLite with the same settings, on the same disk.
 
-use crate::measure::{Result, beside, median, rate_for};
+use crate::measure::{Result, baseline_row, median, rate_for};
 use holdfast_host::{Disk, UnixTime, tokio_host};
 use holdfast_record::worker::BenchRow;
 use holdfast_sqlite::{Database, Error, Options};
@@ -35,10 +35,10 @@ const UPDATE: &str = "UPDATE items SET count = count + 1 WHERE id = ?1";
 
 /// Runs the benchmarks.
 pub fn rows() -> Result<Vec<BenchRow>> {
-    let folder = crate::scratch::folder()?;
+    let directory = crate::scratch::temp_dir()?;
     let runtime = tokio::runtime::Builder::new_current_thread().build()?;
-    let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
-    runtime.block_on(host.blocking(move |disk| measure(disk, folder.path())))
+    let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
+    runtime.block_on(host.blocking(move |disk| measure(disk, directory.path())))
 }
 
 fn measure(disk: &mut dyn Disk, directory: &Path) -> Result<Vec<BenchRow>> {
@@ -78,7 +78,7 @@ fn measure(disk: &mut dyn Disk, directory: &Path) -> Result<Vec<BenchRow>> {
         let [rate, unverified, plain] = rates.map(median);
         let note = format!("medians of {ROUNDS} rounds of {TURN:?} each, including checkpoints");
         for baseline in [("no checksums", unverified), ("plain SQLite", plain)] {
-            rows.push(beside(name, rate, "rows/s", baseline, &note));
+            rows.push(baseline_row(name, rate, "rows/s", baseline, &note));
         }
     }
     Ok(rows)

@@ -1,6 +1,6 @@
 //! Benchmarks vector clock comparison against rust-crdt.
 
-use crate::measure::{Result, beside, median, on_cpu};
+use crate::measure::{Result, baseline_row, median, on_cpu};
 use crdts::{CmRDT, VClock};
 use holdfast_causality::Clock;
 use holdfast_record::worker::BenchRow;
@@ -21,7 +21,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     ])
 }
 
-fn row<N: Ord + Clone + std::fmt::Debug>(what: &str, names: &[N]) -> Result<BenchRow> {
+fn row<N: Ord + Clone + std::fmt::Debug>(label: &str, names: &[N]) -> Result<BenchRow> {
     // A quarter each of the pairs are equal, before, after and concurrent.
     let pairs = (0..PAIRS).map(|n| {
         let clock = |more: Option<usize>| {
@@ -31,9 +31,9 @@ fn row<N: Ord + Clone + std::fmt::Debug>(what: &str, names: &[N]) -> Result<Benc
                 .map(|(at, name)| (name, number(at)))
                 .collect::<Vec<_>>()
         };
-        let (one, other) = (n % 7, 7 + n % 3);
+        let (first, other) = (n % 7, 7 + n % 3);
         (
-            clock((n & 1 == 1).then_some(one)),
+            clock((n & 1 == 1).then_some(first)),
             clock((n & 2 == 2).then_some(other)),
         )
     });
@@ -60,8 +60,8 @@ fn row<N: Ord + Clone + std::fmt::Debug>(what: &str, names: &[N]) -> Result<Benc
     let note = format!(
         "{ENTRIES} entries per clock; equal, before, after and concurrent each make up 25% of the pairs"
     );
-    let name = format!("clock comparison, {what}");
-    Ok(beside(
+    let name = format!("clock comparison, {label}");
+    Ok(baseline_row(
         &name,
         median(times),
         "ns",

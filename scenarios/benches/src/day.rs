@@ -3,7 +3,7 @@
 
 use crate::{
     engine::peak_of,
-    measure::{Result, alone},
+    measure::{Result, plain_row},
 };
 use holdfast_host::{Disk, tokio_host};
 use holdfast_kv::{Kv, KvCommand, Put, Retention};
@@ -16,26 +16,26 @@ use std::{path::Path, time::Duration};
 const STEP_NS: u64 = 10_000_000;
 const STEPS: u64 = 24 * 3600 * 100;
 /// The number of steps between disk usage measurements.
-const LOOK: u64 = 1_000;
+const SAMPLE_INTERVAL: u64 = 1_000;
 const VALUE_BYTES: usize = 256;
 
 /// Runs the benchmark. It reports the memory of the whole process, so it runs first.
 pub fn rows() -> Result<Vec<BenchRow>> {
-    let folder = crate::scratch::folder()?;
+    let directory = crate::scratch::temp_dir()?;
     let runtime = tokio::runtime::Runtime::new()?;
-    let host = tokio_host::scratch_host(folder.path().to_owned(), runtime.handle().clone());
-    let path = folder.path().to_owned();
+    let host = tokio_host::scratch_host(directory.path().to_owned(), runtime.handle().clone());
+    let path = directory.path().to_owned();
     let on_disk = runtime.block_on(host.blocking(move |disk| live(disk, &path)))?;
     let note =
         format!("one replica, {STEPS} values of {VALUE_BYTES} bytes, default settings; peak usage");
     Ok(vec![
-        alone(
+        plain_row(
             "one key rewritten for a day: memory",
             peak_of(std::process::id())? / 1e6,
             "MB",
             &note,
         ),
-        alone(
+        plain_row(
             "one key rewritten for a day: disk",
             on_disk as f64 / 1e6,
             "MB",
@@ -45,7 +45,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
 }
 
 /// Runs the workload and returns the peak size of the directory in bytes.
-fn live(disk: &mut dyn Disk, folder: &Path) -> Result<u64> {
+fn live(disk: &mut dyn Disk, directory: &Path) -> Result<u64> {
     let config = EngineConfig::default();
     let settings = holdfast_node::first_group_settings(&config, &[1], &TestHooks::default());
     let options = StoreOptions {
@@ -56,14 +56,14 @@ fn live(disk: &mut dyn Disk, folder: &Path) -> Result<u64> {
         snapshot_chunk_bytes: SNAPSHOT_CHUNK_BYTES,
         mutant: None,
     };
-    let (mut store, recovered) = Store::open(disk, folder, options, Kv::new())?;
+    let (mut store, recovered) = Store::open(disk, directory, options, Kv::new())?;
     let mut replica = Replica::new(settings, recovered, 1, ChaCha8Rng::seed_from_u64(1), 0)?;
     let put = KvCommand::Put(Put {
         key: "state".into(),
         value: vec![7; VALUE_BYTES].into(),
         return_previous: false,
     });
-    let (mut retention, mut most, mut step) = (Retention::default(), 0, 0);
+    let (mut retention, mut peak, mut step) = (Retention::default(), 0, 0);
     while replica.state().machine().revision() <= STEPS {
         step += 1;
         let now = step * STEP_NS;
@@ -85,19 +85,19 @@ fn live(disk: &mut dyn Disk, folder: &Path) -> Result<u64> {
                     .for_each(|done| replica.handle_stored(now, done));
             }
         }
-        if step % LOOK == 0 {
-            most = most.max(weight(folder)?);
+        if step % SAMPLE_INTERVAL == 0 {
+            peak = peak.max(weight(directory)?);
         }
         if step > 2 * STEPS {
             return Err("the replica does not accept writes".into());
         }
     }
-    Ok(most)
+    Ok(peak)
 }
 
-fn weight(folder: &Path) -> Result<u64> {
+fn weight(directory: &Path) -> Result<u64> {
     let mut bytes = 0;
-    for entry in std::fs::read_dir(folder)? {
+    for entry in std::fs::read_dir(directory)? {
         let entry = entry?;
         bytes += match entry.metadata()? {
             found if found.is_dir() => weight(&entry.path())?,

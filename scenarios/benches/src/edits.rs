@@ -2,9 +2,9 @@
 
 use crate::{
     engine::Engine,
-    measure::{Result, beside, median},
+    measure::{Result, baseline_row, median},
 };
-use holdfast_crdt::{Any, Document, Place};
+use holdfast_crdt::{Any, Document, TypeRef};
 use holdfast_record::worker::BenchRow;
 use std::{
     io::{BufRead, BufReader, Read, Write},
@@ -35,8 +35,8 @@ const EDITS: [(&str, &str); 3] = [
 
 /// Runs the benchmark.
 pub fn rows() -> Result<Vec<BenchRow>> {
-    let folder = tempfile::tempdir()?;
-    let engine = Engine::start(&folder.path().join("data"), &[])?;
+    let directory = tempfile::tempdir()?;
+    let engine = Engine::start(&directory.path().join("data"), &[])?;
     let mut connection = connect(&engine)?;
     let board = board()?;
     post(&mut connection, "document-updates/large", &board)?;
@@ -62,7 +62,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
             }
         }
         let [large, empty] = costs.map(median);
-        rows.push(beside(
+        rows.push(baseline_row(
             &format!("{edit} in a large document"),
             large,
             "ms CPU",
@@ -79,7 +79,7 @@ fn board() -> Result<Vec<u8>> {
     let mut edit = document.edit(1);
     let shape = Any::Text("x".repeat(SHAPE_BYTES));
     for number in 0..SHAPES {
-        edit.set(&Place::from("shapes"), &number.to_string(), &shape)?;
+        edit.set(&TypeRef::from("shapes"), &number.to_string(), &shape)?;
     }
     Ok(edit.finish().ok_or("the edit produced no update")?)
 }

@@ -6,7 +6,7 @@ mod listeners;
 use crate::{
     bare::{Bare, get},
     http::rate,
-    measure::{Result, alone, beside, median, on_cpu},
+    measure::{Result, baseline_row, median, on_cpu, plain_row},
 };
 use bytes::Bytes;
 use holdfast_flags::FlagSet;
@@ -64,8 +64,8 @@ fn evaluations(packages: Option<&Path>) -> Result<Vec<BenchRow>> {
         .collect();
     let names = ["static", "condition", "percentage", "version"];
     let cases = names.map(|flag| json!({"flag": flag, "type": "boolean", "contexts": contexts}));
-    let folder = tempfile::tempdir()?;
-    let file = folder.path().join("cases.json");
+    let directory = tempfile::tempdir()?;
+    let file = directory.path().join("cases.json");
     std::fs::write(
         &file,
         json!({"set": self::set(), "cases": cases}).to_string(),
@@ -87,10 +87,10 @@ fn evaluations(packages: Option<&Path>) -> Result<Vec<BenchRow>> {
             .arg(packages)
             .arg(&file)
             .output()?;
-        let told: Vec<f64> = serde_json::from_slice(&output.stdout)?;
+        let results: Vec<f64> = serde_json::from_slice(&output.stdout)?;
         baselines
             .iter_mut()
-            .zip(told)
+            .zip(results)
             .for_each(|(rates, rate)| rates.push(rate));
     }
     let (unit, note) = (
@@ -99,8 +99,8 @@ fn evaluations(packages: Option<&Path>) -> Result<Vec<BenchRow>> {
     );
     let rows = names.iter().zip(ours.into_iter().zip(baselines));
     let rows = rows.map(|(name, (ours, baseline))| match baseline.is_empty() {
-        true => alone(name, median(ours), unit, &note),
-        false => beside(
+        true => plain_row(name, median(ours), unit, &note),
+        false => baseline_row(
             name,
             median(ours),
             unit,
@@ -113,23 +113,23 @@ fn evaluations(packages: Option<&Path>) -> Result<Vec<BenchRow>> {
 
 fn requests() -> Result<Vec<BenchRow>> {
     let runtime = Builder::new_current_thread().enable_all().build()?;
-    let folder = tempfile::tempdir()?;
-    let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
-    let [flag, read, local] = runtime.block_on(rates(&host, folder.path().join("data")))?;
+    let directory = tempfile::tempdir()?;
+    let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
+    let [flag, read, local] = runtime.block_on(rates(&host, directory.path().join("data")))?;
     let note = format!(
         "medians of {TURNS} rounds of {REQUESTS} requests, {REQUESTERS} concurrent, single-node cluster; both include \
          client and kernel time"
     );
     let unit = "requests per CPU second";
     Ok(vec![
-        beside(
+        baseline_row(
             "OFREP evaluation",
             flag,
             unit,
             ("linearizable key read", read),
             &note,
         ),
-        beside(
+        baseline_row(
             "OFREP evaluation",
             flag,
             unit,
@@ -147,7 +147,7 @@ async fn rates(host: &Host, data: PathBuf) -> Result<[f64; 3]> {
     config.node.lame_duck = Duration::ZERO;
     let node = Node::launch(host.clone(), config).await?;
     let address = node.address();
-    let mut connections = Bare::many(host, address, Plain::Http1, REQUESTERS).await?;
+    let mut connections = Bare::connect_many(host, address, Plain::Http1, REQUESTERS).await?;
     let send = |method: &str, path: &str, body: String| -> Result<Request<Full<Bytes>>> {
         let request = Request::builder()
             .method(method)
@@ -159,14 +159,14 @@ async fn rates(host: &Host, data: PathBuf) -> Result<[f64; 3]> {
     let definition = json!({"definition": set().to_string()}).to_string();
     let apply = send("PUT", "/v1/flags/definition", definition)?;
     while !connections[0]
-        .ask(apply.clone())
+        .send(apply.clone())
         .await?
         .starts_with(b"{\"set\"")
     {
         host.sleep(Duration::from_millis(100)).await;
     }
     connections[0]
-        .ask(send("PUT", "/v1/kv/keys/a", "true".to_owned())?)
+        .send(send("PUT", "/v1/kv/keys/a", "true".to_owned())?)
         .await?;
     let context = json!({"context": {"targetingKey": "user-1", "plan": "pro"}}).to_string();
     let key = |query: &str| {
@@ -187,14 +187,14 @@ async fn rates(host: &Host, data: PathBuf) -> Result<[f64; 3]> {
                 let (mut connection, request) = (connection.clone(), request.clone());
                 host.spawn("asker", async move {
                     for _ in 0..REQUESTS / REQUESTERS {
-                        let answer = connection.ask(request.clone()).await.expect("an answer");
-                        assert!(!answer.starts_with(b"{\"type\""), "{answer:?}");
+                        let response = connection.send(request.clone()).await.expect("an answer");
+                        assert!(!response.starts_with(b"{\"type\""), "{response:?}");
                     }
                 })
             });
-            let one = rate(REQUESTS, requesters.collect()).await?;
+            let measured = rate(REQUESTS, requesters.collect()).await?;
             if round > 0 {
-                rates.push(one);
+                rates.push(measured);
             }
         }
     }

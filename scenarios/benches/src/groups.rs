@@ -1,6 +1,6 @@
 //! Measures the cost of 100 idle Raft groups.
 
-use crate::measure::{Result, alone, cpu_seconds};
+use crate::measure::{Result, cpu_seconds, plain_row};
 use holdfast_host::{Host, tokio_host};
 use holdfast_kv::{Kv, KvCommand, Put};
 use holdfast_node::{Node, config::EngineConfig};
@@ -13,19 +13,19 @@ const GROUPS: usize = 100;
 /// The duration of one idle measurement.
 const QUIET: Duration = Duration::from_secs(20);
 /// The polling interval. Some groups take at least ten election timeouts to quiesce.
-const LOOK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Runs the benchmark.
 pub fn groups() -> Result<Vec<BenchRow>> {
-    let folder = tempfile::tempdir()?;
+    let directory = tempfile::tempdir()?;
     let runtime = tokio::runtime::Runtime::new()?;
-    let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
-    runtime.block_on(measured(&host, folder.path()))
+    let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
+    runtime.block_on(measured(&host, directory.path()))
 }
 
-async fn measured(host: &Host, folder: &Path) -> Result<Vec<BenchRow>> {
+async fn measured(host: &Host, directory: &Path) -> Result<Vec<BenchRow>> {
     let mut nodes = Vec::new();
-    for config in configs(folder)? {
+    for config in configs(directory)? {
         nodes.push(Arc::new(Node::launch(host.clone(), config).await?));
     }
     nodes[0]
@@ -45,41 +45,41 @@ async fn measured(host: &Host, folder: &Path) -> Result<Vec<BenchRow>> {
         }
     }
     let mut replicas = Vec::new();
-    for one in starting {
-        replicas.push(one.await??);
+    for task in starting {
+        replicas.push(task.await??);
     }
     for replica in &replicas {
         put(replica).await?;
     }
     for replica in &replicas {
         while !replica.status().await?.is_resting {
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
     tokio::time::sleep(QUIET / 2).await;
     let (share_after, memory_after) = (share().await, resident()?);
-    let each = |value: f64| value / NODES as f64;
+    let per_node = |value: f64| value / NODES as f64;
     let note = format!(
         "{GROUPS} quiesced groups of {NODES} replicas with a few keys each, relative to the same nodes without them, \
          measured for {} s",
         QUIET.as_secs()
     );
     Ok(vec![
-        alone(
+        plain_row(
             "100 quiesced groups, share of a core",
-            each(share_after - share_before) * 100.0,
+            per_node(share_after - share_before) * 100.0,
             "%",
             &note,
         ),
-        alone(
+        plain_row(
             "100 quiesced groups, memory",
-            each(memory_after - memory_before) / 1e6,
+            per_node(memory_after - memory_before) / 1e6,
             "MB per node",
             &note,
         ),
-        alone(
+        plain_row(
             "nodes without groups, share of a core",
-            each(share_before) * 100.0,
+            per_node(share_before) * 100.0,
             "%",
             &note,
         ),
@@ -94,13 +94,13 @@ async fn put(replica: &ReplicaHandle<Kv>) -> Result<()> {
     });
     // A newly started group may have no leader yet.
     while replica.propose(None, put.encode()).await.is_err() {
-        tokio::time::sleep(LOOK / 5).await;
+        tokio::time::sleep(POLL_INTERVAL / 5).await;
     }
     Ok(())
 }
 
 /// Returns the configurations of a three-node cluster on loopback.
-pub(crate) fn configs(folder: &Path) -> Result<Vec<EngineConfig>> {
+pub(crate) fn configs(directory: &Path) -> Result<Vec<EngineConfig>> {
     // Keep all listeners open while choosing, so that the ports differ.
     let listeners = (0..NODES).map(|_| TcpListener::bind("127.0.0.1:0"));
     let listeners = listeners.collect::<std::io::Result<Vec<_>>>()?;
@@ -108,7 +108,7 @@ pub(crate) fn configs(folder: &Path) -> Result<Vec<EngineConfig>> {
     for (id, listener) in (1..).zip(&listeners) {
         let mut config = EngineConfig::default();
         config.node.id = id;
-        config.node.data = folder.join(format!("node-{id}"));
+        config.node.data = directory.join(format!("node-{id}"));
         config.node.listen.set_port(0);
         config.node.peer_listen = listener.local_addr()?;
         for (peer, listener) in (1..).zip(&listeners) {

@@ -4,7 +4,7 @@
 
 use crate::{
     bare::{Bare, TIMEOUT, get},
-    measure::{Result, beside, cpu_seconds, median},
+    measure::{Result, baseline_row, cpu_seconds, median},
 };
 use bytes::Bytes;
 use holdfast_host::{Host, Stream, TaskEnd, TaskHandle, tokio_host};
@@ -74,7 +74,7 @@ impl Case {
             ..ClientConfig::default()
         };
         let client = Client::new(host, config, &Roots::Bundled)?;
-        let bare = Bare::many(host, address, self.plain, self.requesters).await?;
+        let bare = Bare::connect_many(host, address, self.plain, self.requesters).await?;
         let (mut ours, mut baselines) = (Vec::new(), Vec::new());
         // The first round is a warm-up and opens our client's connections.
         for round in 0..=ROUNDS {
@@ -82,7 +82,7 @@ impl Case {
                 let (client, request) = (client.clone(), Request::get(url.clone()));
                 host.spawn("asker", async move {
                     for _ in 0..REQUESTS / self.requesters {
-                        self.check(ask(&client, &request).await);
+                        self.check(fetch(&client, &request).await);
                     }
                 })
             });
@@ -91,7 +91,7 @@ impl Case {
                 let (mut sender, url) = (sender.clone(), url.clone());
                 host.spawn("asker", async move {
                     for _ in 0..REQUESTS / self.requesters {
-                        self.check(sender.ask(get(&url)).await);
+                        self.check(sender.send(get(&url)).await);
                     }
                 })
             });
@@ -106,7 +106,7 @@ impl Case {
             Plain::Http2 => "HTTP/2",
         };
         let (requesters, bytes) = (self.requesters, self.bytes);
-        Ok(beside(
+        Ok(baseline_row(
             &format!("{version}, {requesters} concurrent, {bytes} bytes"),
             median(ours),
             "requests per CPU second",
@@ -174,7 +174,7 @@ pub async fn rate(requests: usize, tasks: Vec<TaskHandle>) -> Result<f64> {
     Ok(requests as f64 / (cpu_seconds() - began))
 }
 
-async fn ask(client: &Client, request: &Request) -> Result<Bytes> {
+async fn fetch(client: &Client, request: &Request) -> Result<Bytes> {
     let all = |_: &Head| BodyPolicy::Collect { max: 1 << 20 };
     let fetched = client.fetch(request, &OpenGate, &all).await;
     Ok(fetched.outcome?.body)

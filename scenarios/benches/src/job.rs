@@ -2,7 +2,7 @@
 
 use crate::{
     engine::Engine,
-    measure::{Result, alone, median, percentile},
+    measure::{Result, median, percentile, plain_row},
 };
 use bytes::Bytes;
 use holdfast_host::{Host, tokio_host};
@@ -36,7 +36,7 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The time taken by one page request, in milliseconds.
 #[derive(Clone, Copy, Debug)]
-struct Took {
+struct Timing {
     /// Wall-clock time.
     wall: f64,
     /// The time that the node's threads ran on a core.
@@ -47,24 +47,24 @@ struct Took {
 
 /// Runs the benchmark.
 pub fn rows() -> Result<Vec<BenchRow>> {
-    let folder = tempfile::tempdir()?;
+    let directory = tempfile::tempdir()?;
     let runtime = Builder::new_multi_thread()
         .worker_threads(1)
         .enable_all()
         .build()?;
-    let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
-    runtime.block_on(measure(&host, folder.path()))
+    let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
+    runtime.block_on(measure(&host, directory.path()))
 }
 
-async fn ask(
+async fn request_json(
     client: &Client,
     base: &str,
     method: Method,
     path: &str,
     body: Option<&Value>,
 ) -> Result<Value> {
-    let answer = exchange(client, base, method, path, body).await?;
-    Ok(serde_json::from_slice(&answer)?)
+    let response = exchange(client, base, method, path, body).await?;
+    Ok(serde_json::from_slice(&response)?)
 }
 
 async fn exchange(
@@ -81,20 +81,20 @@ async fn exchange(
             .body(body.to_string());
     }
     let collect = |_: &holdfast_http::Head| BodyPolicy::Collect { max: 64 << 20 };
-    let answer = client.send(&request, &collect).await?;
-    match answer.head.status.is_success() {
-        true => Ok(answer.body),
-        false => Err(String::from_utf8_lossy(&answer.body).into_owned().into()),
+    let response = client.send(&request, &collect).await?;
+    match response.head.status.is_success() {
+        true => Ok(response.body),
+        false => Err(String::from_utf8_lossy(&response.body).into_owned().into()),
     }
 }
 
-async fn measure(host: &Host, folder: &Path) -> Result<Vec<BenchRow>> {
+async fn measure(host: &Host, directory: &Path) -> Result<Vec<BenchRow>> {
     let shape = |addresses| StaticShape {
         pages: PAGES,
         ..StaticShape::benchmark(addresses)
     };
     let site = Loopback::start(host, 0, 1, shape).await?;
-    let engine = Engine::start(&folder.join("data"), &[])?;
+    let engine = Engine::start(&directory.join("data"), &[])?;
     let base = format!("http://{}", engine.address);
     let client = Client::new(host, ClientConfig::default(), &Roots::Bundled)?;
     let order = json!({
@@ -103,7 +103,7 @@ async fn measure(host: &Host, folder: &Path) -> Result<Vec<BenchRow>> {
     });
     // The second job's results are compared with those of the first.
     run(host, &client, &base, &order).await?;
-    let (job, took) = run(host, &client, &base, &order).await?;
+    let (job, elapsed) = run(host, &client, &base, &order).await?;
     let path = path_of(&job)?;
     let mut rows = Vec::new();
     let mut count = 0;
@@ -111,8 +111,8 @@ async fn measure(host: &Host, folder: &Path) -> Result<Vec<BenchRow>> {
         let query = format!("limit={limit}");
         let (results, times) = read(&client, &base, &path, &engine, &query).await?;
         if job["total_links"] != results {
-            let said = &job["total_links"];
-            return Err(format!("got {results} results, but the job reports {said}").into());
+            let reported = &job["total_links"];
+            return Err(format!("got {results} results, but the job reports {reported}").into());
         }
         count = results;
         let note = format!(
@@ -127,15 +127,15 @@ async fn measure(host: &Host, folder: &Path) -> Result<Vec<BenchRow>> {
     }
     let note = "same measurement for pages of 100 results filtered by verdict or to broken links";
     rows.extend(spread("filtered page", &times, note));
-    rows.push(alone(
+    rows.push(plain_row(
         "node memory",
         engine.peak()? / 1e6,
         "MB peak",
         &format!("while running a job of {count} links and reading all its results; target: 300"),
     ));
-    rows.push(alone(
+    rows.push(plain_row(
         "job",
-        took,
+        elapsed,
         "s",
         "crawl and check on a server that fsyncs every commit; the site's server uses one of the two cores",
     ));
@@ -151,7 +151,7 @@ fn path_of(job: &Value) -> Result<String> {
 async fn run(host: &Host, client: &Client, base: &str, order: &Value) -> Result<(Value, f64)> {
     let began = Instant::now();
     let created = loop {
-        match ask(client, base, Method::POST, "/v1/links/jobs", Some(order)).await {
+        match request_json(client, base, Method::POST, "/v1/links/jobs", Some(order)).await {
             Ok(created) => break created,
             Err(error) if began.elapsed() > TIMEOUT => return Err(error),
             Err(_) => host.sleep(Duration::from_millis(50)).await,
@@ -160,7 +160,7 @@ async fn run(host: &Host, client: &Client, base: &str, order: &Value) -> Result<
     let path = path_of(&created)?;
     let started = Instant::now();
     loop {
-        let job = ask(client, base, Method::GET, &path, None).await?;
+        let job = request_json(client, base, Method::GET, &path, None).await?;
         if job["status"] == "completed" {
             return Ok((job, started.elapsed().as_secs_f64()));
         }
@@ -178,16 +178,16 @@ async fn read(
     path: &str,
     engine: &Engine,
     query: &str,
-) -> Result<(usize, Vec<Took>)> {
+) -> Result<(usize, Vec<Timing>)> {
     let (mut times, mut count, mut cursor) = (Vec::new(), 0, String::new());
     loop {
         let page = format!("{path}/results?{query}{cursor}");
         let before = engine.share()?;
-        let asked = Instant::now();
+        let requested_at = Instant::now();
         let page = exchange(client, base, Method::GET, &page, None).await?;
-        let wall = asked.elapsed().as_secs_f64() * 1e3;
+        let wall = requested_at.elapsed().as_secs_f64() * 1e3;
         let after = engine.share()?;
-        times.push(Took {
+        times.push(Timing {
             wall,
             ran: after.ran - before.ran,
             waited: after.waited - before.waited,
@@ -203,25 +203,25 @@ async fn read(
 }
 
 /// Returns rows for the median, 99th percentile and maximum of `times`.
-fn spread(name: &str, times: &[Took], note: &str) -> Vec<BenchRow> {
-    let all = |of: fn(&Took) -> f64| times.iter().map(of).collect::<Vec<f64>>();
+fn spread(name: &str, times: &[Timing], note: &str) -> Vec<BenchRow> {
+    let all = |of: fn(&Timing) -> f64| times.iter().map(of).collect::<Vec<f64>>();
     let slowest = times
         .iter()
-        .max_by(|one, other| one.wall.total_cmp(&other.wall))
+        .max_by(|left, other| left.wall.total_cmp(&other.wall))
         .expect("a page was read");
     let of_slowest = format!(
         "of which the node spent {:.1} ms running and {:.1} ms waiting for a core; target: 20",
         slowest.ran, slowest.waited
     );
     let row =
-        |which: &str, value, note: &str| alone(&format!("{name}, {which}"), value, "ms", note);
+        |which: &str, value, note: &str| plain_row(&format!("{name}, {which}"), value, "ms", note);
     vec![
-        row("median", median(all(|took| took.wall)), note),
-        row("p99", percentile(all(|took| took.wall), 99), note),
+        row("median", median(all(|timing| timing.wall)), note),
+        row("p99", percentile(all(|timing| timing.wall), 99), note),
         row("slowest", slowest.wall, &of_slowest),
         row(
             "maximum node CPU time",
-            percentile(all(|took| took.ran), 100),
+            percentile(all(|timing| timing.ran), 100),
             "per page, independent of other load on the machine",
         ),
     ]

@@ -3,7 +3,7 @@
 
 use crate::{
     groups::configs,
-    measure::{Result, alone, beside, median, on_cpu, rate_for},
+    measure::{Result, baseline_row, median, on_cpu, plain_row, rate_for},
 };
 use holdfast_host::{Host, tokio_host};
 use holdfast_ledger::{Account, Ledger, MAX_RESULTS, Memory, Transfer, TransferStatus};
@@ -36,28 +36,28 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// Runs the benchmarks.
 pub fn rows() -> Result<Vec<BenchRow>> {
     let mut rows = vec![rules()];
-    let folder = crate::scratch::folder()?;
+    let directory = crate::scratch::temp_dir()?;
     let runtime = tokio::runtime::Runtime::new()?;
-    let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
+    let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
     let postgres = postgres();
     for nodes in [1, 3] {
-        let place = folder.path().join(nodes.to_string());
-        std::fs::create_dir(&place)?;
-        let before = disk(&place)?;
-        let ours = runtime.block_on(durable(&host, &place, nodes))?;
+        let dir = directory.path().join(nodes.to_string());
+        std::fs::create_dir(&dir)?;
+        let before = disk(&dir)?;
+        let ours = runtime.block_on(durable(&host, &dir, nodes))?;
         // Disk performance varies over time.
-        let limit = median(vec![before, disk(&place)?]);
+        let limit = median(vec![before, disk(&dir)?]);
         let name = format!("durable transfers, {nodes} node(s)");
         let note = format!(
             "{CLIENTS} clients, batches of {MAX_RESULTS}, {ACCOUNTS} accounts, {} s, all on one disk",
             TIME.as_secs()
         );
         let baseline = ("raw write and fsync of the same bytes", limit);
-        rows.push(beside(&name, ours, "transfers/s", baseline, &note));
+        rows.push(baseline_row(&name, ours, "transfers/s", baseline, &note));
         match &postgres {
             Ok(rate) => {
                 let baseline = ("single-node PostgreSQL, one statement per batch", *rate);
-                rows.push(beside(&name, ours, "transfers/s", baseline, &note));
+                rows.push(baseline_row(&name, ours, "transfers/s", baseline, &note));
             }
             Err(error) => eprintln!("skipping PostgreSQL: {error}"),
         }
@@ -103,12 +103,12 @@ fn rules() -> BenchRow {
     });
     let rate = (BATCHES * MAX_RESULTS as u64) as f64 / seconds;
     let note = format!("batches of {MAX_RESULTS}, {ACCOUNTS} accounts, history in memory");
-    alone("ledger rules only", rate, "transfers per CPU second", &note)
+    plain_row("ledger rules only", rate, "transfers per CPU second", &note)
 }
 
 /// Returns the transfers per second that a cluster acknowledges.
-async fn durable(host: &Host, folder: &Path, nodes: usize) -> Result<f64> {
-    let mut configs = configs(folder)?;
+async fn durable(host: &Host, directory: &Path, nodes: usize) -> Result<f64> {
+    let mut configs = configs(directory)?;
     configs.truncate(nodes);
     let mut running = Vec::new();
     let mut listeners = Vec::new();
@@ -120,7 +120,7 @@ async fn durable(host: &Host, folder: &Path, nodes: usize) -> Result<f64> {
         running.push(Node::launch(host.clone(), config).await?);
     }
     let client = |id: u64| Client::register(host, listeners.clone(), 0, TIMEOUT, id.into());
-    let turned_away = |told| format!("a client was evicted: {told:?}");
+    let turned_away = |eviction| format!("a client was evicted: {eviction:?}");
     let mut first = client(1).await.map_err(turned_away)?;
     for accounts in accounts().chunks(MAX_RESULTS) {
         first.create_accounts(accounts).await.map_err(turned_away)?;
@@ -154,8 +154,8 @@ async fn durable(host: &Host, folder: &Path, nodes: usize) -> Result<f64> {
 }
 
 /// Returns the transfers per second that the raw disk can write, with an fsync after each batch.
-fn disk(folder: &Path) -> Result<f64> {
-    let path = folder.join("bare");
+fn disk(directory: &Path) -> Result<f64> {
+    let path = directory.join("bare");
     let mut file = File::create(&path)?;
     let bytes = vec![7; MAX_RESULTS * Transfer::SIZE];
     let rate = rate_for(TURN, || {

@@ -59,14 +59,14 @@ pub fn print(arguments: &Arguments) -> Result<()> {
 }
 
 fn rows(arguments: &Arguments) -> Result<Vec<CheckerRow>> {
-    let folder = tempfile::Builder::new()
+    let directory = tempfile::Builder::new()
         .prefix("holdfast-links-")
         .tempdir()?;
     // linkchecker drops root privileges and accesses files as the user `nobody`.
-    std::fs::set_permissions(folder.path(), PermissionsExt::from_mode(0o777))?;
-    let place = |name: &str| folder.path().join(name);
-    let mut served = Served::start(arguments, place("truth.json"), place("authority.pem"))?;
-    std::fs::write(place("pages.txt"), served.site.pages.join("\n") + "\n")?;
+    std::fs::set_permissions(directory.path(), PermissionsExt::from_mode(0o777))?;
+    let path = |name: &str| directory.path().join(name);
+    let mut served = Served::start(arguments, path("truth.json"), path("authority.pem"))?;
+    std::fs::write(path("pages.txt"), served.site.pages.join("\n") + "\n")?;
     let checkers = [
         (Checker::Ours, &arguments.engine),
         (Checker::Lychee, &arguments.lychee),
@@ -81,16 +81,16 @@ fn rows(arguments: &Arguments) -> Result<Vec<CheckerRow>> {
     }
     for _ in 0..arguments.repetitions.max(1) {
         for run in runs.iter_mut().filter(|run| run.skipped.is_none()) {
-            served.ask::<Summary>("reset")?;
+            served.request::<Summary>("reset")?;
             let task = Task {
                 root: &served.site.root,
-                pages: &place("pages.txt"),
-                authority: &place("authority.pem"),
-                folder: folder.path(),
+                pages: &path("pages.txt"),
+                authority: &path("authority.pem"),
+                directory: directory.path(),
             };
             match run.checker.run(&run.program, &task) {
                 Ok(done) => {
-                    let summary = served.ask("summary")?;
+                    let summary = served.request("summary")?;
                     run.done.push((done, summary));
                 }
                 Err(error) => run.skipped = Some(error.to_string()),
@@ -121,18 +121,18 @@ impl Runs {
         })
     }
 
-    fn skipped(checker: Checker, why: String) -> Self {
+    fn skipped(checker: Checker, reason: String) -> Self {
         Runs {
             checker,
             program: PathBuf::new(),
             name: checker.name().to_string(),
-            skipped: Some(why),
+            skipped: Some(reason),
             done: Vec::new(),
         }
     }
 
     fn row(&self, served: &Served) -> CheckerRow {
-        let faults = served.truth.faults() as u64;
+        let faults = served.expected.faults() as u64;
         let mut row = CheckerRow {
             name: self.name.clone(),
             skipped: self.skipped.clone(),
@@ -147,7 +147,9 @@ impl Runs {
         };
         let (mut missed, mut alarms) = (BTreeSet::new(), BTreeSet::new());
         for (done, _) in &self.done {
-            let score = served.truth.score(done.broken.iter().map(String::as_str));
+            let score = served
+                .expected
+                .score(done.broken.iter().map(String::as_str));
             missed.extend(score.missed);
             alarms.extend(score.false_alarms);
             alarms.extend(
@@ -174,18 +176,18 @@ impl Runs {
 /// The site's process, which exits when this is dropped.
 struct Served {
     site: Site,
-    truth: Truth,
+    expected: Truth,
     child: Child,
     input: Option<ChildStdin>,
     output: BufReader<ChildStdout>,
 }
 
 impl Served {
-    fn start(arguments: &Arguments, truth: PathBuf, authority: PathBuf) -> Result<Self> {
+    fn start(arguments: &Arguments, expected_path: PathBuf, authority: PathBuf) -> Result<Self> {
         let mut command = Command::new(std::env::current_exe()?);
         command.args(["site", "--seed", &arguments.seed.to_string()]);
         command.args(["--pages", &arguments.pages.to_string()]);
-        command.arg("--truth").arg(&truth);
+        command.arg("--truth").arg(&expected_path);
         command.arg("--authority").arg(&authority);
         if arguments.slow {
             command.arg("--slow");
@@ -204,14 +206,14 @@ impl Served {
         let site = line(&mut output)?;
         Ok(Served {
             site,
-            truth: serde_json::from_slice(&std::fs::read(truth)?)?,
+            expected: serde_json::from_slice(&std::fs::read(expected_path)?)?,
             child,
             input,
             output,
         })
     }
 
-    fn ask<T: DeserializeOwned>(&mut self, word: &str) -> Result<T> {
+    fn request<T: DeserializeOwned>(&mut self, word: &str) -> Result<T> {
         let input = self.input.as_mut().ok_or("the site's stdin is closed")?;
         writeln!(input, "{word}")?;
         input.flush()?;

@@ -4,7 +4,7 @@
 use crate::{
     bare::{Bare, get},
     http::{Case, rate},
-    measure::{Result, beside, median},
+    measure::{Result, baseline_row, median},
 };
 use bytes::Bytes;
 use holdfast_host::{Host, tokio_host};
@@ -22,7 +22,7 @@ const ROUNDS: usize = 15;
 const REQUESTS: usize = 3_200;
 const REQUESTERS: usize = 32;
 /// The size of a ready node's response, in bytes.
-const ANSWER: usize = 3;
+const RESPONSE_BYTES: usize = 3;
 /// The index of each variant within a round.
 const HTTP1: usize = 0;
 const HTTP2: usize = 1;
@@ -33,13 +33,13 @@ const BARE_HTTP2: usize = 4;
 /// Runs the benchmark.
 pub fn rows() -> Result<Vec<BenchRow>> {
     let runtime = Builder::new_current_thread().enable_all().build()?;
-    let folder = tempfile::tempdir()?;
-    let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
-    let rates = runtime.block_on(rates(&host, folder.path().join("data")))?;
-    let row = |name: &str, way: usize, baseline: (&str, usize), note: &str| {
-        beside(
+    let directory = tempfile::tempdir()?;
+    let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
+    let rates = runtime.block_on(rates(&host, directory.path().join("data")))?;
+    let row = |name: &str, mode: usize, baseline: (&str, usize), note: &str| {
+        baseline_row(
             name,
-            rates[way],
+            rates[mode],
             "requests per CPU second",
             (baseline.0, rates[baseline.1]),
             note,
@@ -80,7 +80,7 @@ async fn rates(host: &Host, data: std::path::PathBuf) -> Result<[f64; 5]> {
         let case = Case {
             plain,
             requesters: REQUESTERS,
-            bytes: ANSWER,
+            bytes: RESPONSE_BYTES,
         };
         let address = match is_bare {
             true => case.serve(host).await?,
@@ -90,29 +90,36 @@ async fn rates(host: &Host, data: std::path::PathBuf) -> Result<[f64; 5]> {
             GRPC => check(address)?,
             _ => get(&Url::parse(&format!("http://{address}/readyz"))?),
         };
-        ways.push((request, Bare::many(host, address, plain, REQUESTERS).await?));
+        ways.push((
+            request,
+            Bare::connect_many(host, address, plain, REQUESTERS).await?,
+        ));
     }
     let (ready, connections) = &mut ways[HTTP1];
-    while connections[0].ask(ready.clone()).await?.len() != ANSWER {
+    while connections[0].send(ready.clone()).await?.len() != RESPONSE_BYTES {
         host.sleep(Duration::from_millis(100)).await;
     }
     let mut rates = [const { Vec::new() }; 5];
     // The first round is a warm-up.
     for round in 0..=ROUNDS {
-        for (way, (request, connections)) in ways.iter().enumerate() {
-            let length = if way == GRPC { SERVING.len() } else { ANSWER };
+        for (mode, (request, connections)) in ways.iter().enumerate() {
+            let length = if mode == GRPC {
+                SERVING.len()
+            } else {
+                RESPONSE_BYTES
+            };
             let requesters = connections.iter().map(|connection| {
                 let (mut connection, request) = (connection.clone(), request.clone());
                 host.spawn("asker", async move {
                     for _ in 0..REQUESTS / REQUESTERS {
-                        let answer = connection.ask(request.clone()).await;
-                        assert_eq!(answer.expect("an answer").len(), length);
+                        let response = connection.send(request.clone()).await;
+                        assert_eq!(response.expect("an answer").len(), length);
                     }
                 })
             });
-            let one = rate(REQUESTS, requesters.collect()).await?;
+            let measured = rate(REQUESTS, requesters.collect()).await?;
             if round > 0 {
-                rates[way].push(one);
+                rates[mode].push(measured);
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Benchmarks the log on the local disk against the raw disk (the upper bound) and SQLite (the usual alternative). All
 //! three run in turn in the same directory.
 
-use crate::measure::{Result, beside, median, rate_for};
+use crate::measure::{Result, baseline_row, median, rate_for};
 use holdfast_host::{Disk, Host, tokio_host};
 use holdfast_log::{Log, Options};
 use holdfast_record::worker::BenchRow;
@@ -26,7 +26,7 @@ const DIRECTORY: &str = "log";
 
 /// Runs the benchmarks.
 pub fn rows() -> Result<Vec<BenchRow>> {
-    let folder = crate::scratch::folder()?;
+    let directory = crate::scratch::temp_dir()?;
     let runtime = Builder::new_current_thread().enable_all().build()?;
     let mut rows = Vec::new();
     for record_bytes in RECORD_BYTES {
@@ -35,13 +35,15 @@ pub fn rows() -> Result<Vec<BenchRow>> {
                 record_bytes,
                 group,
             };
-            let place = folder.path().join(format!("append-{record_bytes}-{group}"));
-            rows.extend(case.rows(&runtime, &place)?);
+            let dir = directory
+                .path()
+                .join(format!("append-{record_bytes}-{group}"));
+            rows.extend(case.rows(&runtime, &dir)?);
         }
     }
     for record_bytes in RECORD_BYTES {
-        let place = folder.path().join(format!("recover-{record_bytes}"));
-        rows.extend(recovery(&runtime, &place, record_bytes)?);
+        let dir = directory.path().join(format!("recover-{record_bytes}"));
+        rows.extend(recovery(&runtime, &dir, record_bytes)?);
     }
     Ok(rows)
 }
@@ -55,11 +57,11 @@ struct Case {
 
 impl Case {
     /// Measures the records per second of each system.
-    fn rows(self, runtime: &Runtime, place: &Path) -> Result<[BenchRow; 2]> {
-        std::fs::create_dir(place)?;
-        let mut raw = Raw::new(&place.join("raw"))?;
-        let mut sqlite = Sqlite::new(&place.join("sqlite"))?;
-        let host = host(runtime, place);
+    fn rows(self, runtime: &Runtime, dir: &Path) -> Result<[BenchRow; 2]> {
+        std::fs::create_dir(dir)?;
+        let mut raw = Raw::new(&dir.join("raw"))?;
+        let mut sqlite = Sqlite::new(&dir.join("sqlite"))?;
+        let host = host(runtime, dir);
         let mut log = runtime.block_on(host.blocking(|disk| open(disk).map(|(log, _)| log)))?;
         let (mut limits, mut ours, mut baselines) = (Vec::new(), Vec::new(), Vec::new());
         // The first round is a warm-up.
@@ -86,11 +88,11 @@ impl Case {
                 self.record_bytes
             ),
         };
-        let what =
+        let description =
             format!("medians of {ROUNDS} rounds of {TURN:?} each, one writer, wall-clock time");
         let (ours, unit) = (median(ours), "records/s");
         let sqlite = format!(
-            "{what}; SQLite {} in WAL mode with synchronous=FULL, {} per transaction, one prepared INSERT, including \
+            "{description}; SQLite {} in WAL mode with synchronous=FULL, {} per transaction, one prepared INSERT, including \
              automatic checkpoints",
             rusqlite::version(),
             match self.group {
@@ -99,12 +101,12 @@ impl Case {
             }
         );
         let limit = format!(
-            "{what}; upper bound: the same payloads with one write and one fdatasync to a preallocated file, without \
+            "{description}; upper bound: the same payloads with one write and one fdatasync to a preallocated file, without \
              headers or checksums"
         );
         Ok([
-            beside(&name, ours, unit, ("SQLite", median(baselines)), &sqlite),
-            beside(&name, ours, unit, ("raw disk", median(limits)), &limit),
+            baseline_row(&name, ours, unit, ("SQLite", median(baselines)), &sqlite),
+            baseline_row(&name, ours, unit, ("raw disk", median(limits)), &limit),
         ])
     }
 }
@@ -118,8 +120,8 @@ fn options() -> Options {
     }
 }
 
-fn host(runtime: &Runtime, place: &Path) -> Host {
-    tokio_host::host(place.to_owned(), runtime.handle().clone())
+fn host(runtime: &Runtime, dir: &Path) -> Host {
+    tokio_host::host(dir.to_owned(), runtime.handle().clone())
 }
 
 /// Opens the log and returns it with the number of payload bytes recovered.
@@ -226,22 +228,22 @@ impl Sqlite {
 
 /// Measures the rate, in payload megabytes per second, of opening a log after an unclean shutdown and reading every
 /// record.
-fn recovery(runtime: &Runtime, place: &Path, record_bytes: usize) -> Result<[BenchRow; 2]> {
-    std::fs::create_dir(place)?;
+fn recovery(runtime: &Runtime, dir: &Path, record_bytes: usize) -> Result<[BenchRow; 2]> {
+    std::fs::create_dir(dir)?;
     let case = Case {
         record_bytes,
         group: GROUP,
     };
     let turns = RECOVERED_BYTES / (GROUP * record_bytes as u64);
     let bytes = turns * GROUP * record_bytes as u64;
-    let (sqlite, raw) = (place.join("sqlite"), place.join("raw"));
-    fill(runtime, place, case, turns)?;
+    let (sqlite, raw) = (dir.join("sqlite"), dir.join("raw"));
+    fill(runtime, dir, case, turns)?;
     fill_sqlite(&sqlite, case, turns)?;
     std::fs::write(&raw, vec![7; bytes as usize])?;
     let (mut ours, mut baselines, mut limits) = (Vec::new(), Vec::new(), Vec::new());
     for round in 0..=ROUNDS {
         let rates = [
-            reading_rate(bytes, || recover(runtime, place))?,
+            reading_rate(bytes, || recover(runtime, dir))?,
             reading_rate(bytes, || scan(&sqlite))?,
             reading_rate(bytes, || read_through(&raw))?,
         ];
@@ -252,34 +254,34 @@ fn recovery(runtime: &Runtime, place: &Path, record_bytes: usize) -> Result<[Ben
         }
     }
     let name = format!("recovery, records of {record_bytes} bytes");
-    let what = format!(
+    let description = format!(
         "medians of {ROUNDS} rounds over {} MiB of payload in the page cache, wall-clock time; Holdfast: open after a \
          crash, verifying all checksums and the record chain",
         bytes >> 20
     );
     let ours = median(ours);
     Ok([
-        beside(
+        baseline_row(
             &name,
             ours,
             "MB/s",
             ("SQLite", median(baselines)),
             &format!(
-                "{what}; baseline: open and SELECT all rows in order, without verifying checksums"
+                "{description}; baseline: open and SELECT all rows in order, without verifying checksums"
             ),
         ),
-        beside(
+        baseline_row(
             &name,
             ours,
             "MB/s",
             ("raw disk", median(limits)),
-            &format!("{what}; upper bound: sequential read of one file in 1 MiB chunks"),
+            &format!("{description}; upper bound: sequential read of one file in 1 MiB chunks"),
         ),
     ])
 }
 
-fn fill(runtime: &Runtime, place: &Path, case: Case, turns: u64) -> Result<()> {
-    let filling = host(runtime, place);
+fn fill(runtime: &Runtime, dir: &Path, case: Case, turns: u64) -> Result<()> {
+    let filling = host(runtime, dir);
     runtime.block_on(filling.blocking(move |disk| {
         let (mut log, _) = open(disk)?;
         for turn in 0..turns {
@@ -318,8 +320,8 @@ fn reading_rate(bytes: u64, read: impl FnOnce() -> Result<u64>) -> Result<f64> {
     Ok(bytes as f64 / 1e6 / seconds)
 }
 
-fn recover(runtime: &Runtime, place: &Path) -> Result<u64> {
-    let again = host(runtime, place);
+fn recover(runtime: &Runtime, dir: &Path) -> Result<u64> {
+    let again = host(runtime, dir);
     runtime.block_on(again.blocking(|disk| {
         let (mut log, bytes) = open(disk)?;
         log.abandon(disk);

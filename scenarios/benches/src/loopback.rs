@@ -1,7 +1,7 @@
 //! Runs 100 Holdfast and 100 libtorrent DHT nodes on loopback, each implementation in its own network and process.
 //! Measures the cost of a lookup across all nodes, and the memory per node.
 
-use super::measure::{Result, alone, cpu_seconds, percentile};
+use super::measure::{Result, cpu_seconds, percentile, plain_row};
 use holdfast_host::{Host, tokio_host};
 use holdfast_kademlia::{Id, limiter::RateLimits};
 use holdfast_peers::{Dht, DhtHandle, LocalNode, Settings};
@@ -82,7 +82,7 @@ pub fn rows(libtorrent: Option<&Path>) -> Result<Vec<BenchRow>> {
     };
     let mut rows = Vec::new();
     let mut row = |name: &str, value: f64, unit: &str, note: &str, baseline: Option<f64>| {
-        let mut row = alone(name, value, unit, note);
+        let mut row = plain_row(name, value, unit, note);
         if let Some(baseline) = baseline {
             row.rival = Some("libtorrent".into());
             row.rival_value = Some(baseline);
@@ -147,8 +147,8 @@ pub fn rows(libtorrent: Option<&Path>) -> Result<Vec<BenchRow>> {
 fn ours(is_direct: bool) -> Result<Measured> {
     // A single thread runs all nodes.
     let runtime = Builder::new_current_thread().enable_all().build()?;
-    let folder = tempfile::tempdir()?;
-    let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
+    let directory = tempfile::tempdir()?;
+    let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
     let first = network(&runtime, &host, 2, FIRST, is_direct)?;
     look_up(&runtime, &first, FIRST, THEIR_LOOKUPS, 0)?;
     let before = resident()?;
@@ -159,18 +159,18 @@ fn ours(is_direct: bool) -> Result<Measured> {
     runtime.block_on(first.shutdown());
     let traffic = runtime.block_on(handle.status())?.traffic;
     let (cpu, began) = (cpu_seconds(), Instant::now());
-    let took = look_up(&runtime, &handle, NODES, LOOKUPS, 2)?;
+    let latencies = look_up(&runtime, &handle, NODES, LOOKUPS, 2)?;
     let (cpu_seconds, seconds) = (cpu_seconds() - cpu, began.elapsed().as_secs_f64());
     let after = runtime.block_on(handle.status())?.traffic;
     let sent = (after.sent - traffic.sent) as f64;
     let sent_bytes = (after.sent_bytes - traffic.sent_bytes) as f64;
     runtime.block_on(handle.shutdown());
     Ok(Measured {
-        lookups: took.len() as u64,
+        lookups: latencies.len() as u64,
         cpu_seconds,
         seconds,
-        median_ms: percentile(took.clone(), 50),
-        p95_ms: percentile(took, 95),
+        median_ms: percentile(latencies.clone(), 50),
+        p95_ms: percentile(latencies, 95),
         bytes_per_node,
         datagrams: sent / LOOKUPS as f64,
         datagram_bytes: sent_bytes / sent.max(1.0),
@@ -265,15 +265,15 @@ fn look_up(
             let handle = handle.clone();
             runtime.spawn(async move {
                 let mut rng = ChaCha8Rng::seed_from_u64(seed << 32 | caller as u64);
-                let mut took = Vec::new();
+                let mut latencies = Vec::new();
                 for n in 0..count / CALLERS {
                     let target = Id::random(&mut rng);
                     let began = Instant::now();
                     let node = (caller + n * CALLERS) % nodes;
                     handle.get(node, target, b"").await?;
-                    took.push(began.elapsed().as_secs_f64() * 1e3);
+                    latencies.push(began.elapsed().as_secs_f64() * 1e3);
                 }
-                Ok::<_, holdfast_peers::DhtError>(took)
+                Ok::<_, holdfast_peers::DhtError>(latencies)
             })
         })
         .collect();
@@ -300,11 +300,11 @@ fn resident() -> Result<f64> {
 /// A process that runs libtorrent's nodes.
 struct Theirs {
     process: Child,
-    answers: BufReader<std::process::ChildStdout>,
+    responses: BufReader<std::process::ChildStdout>,
 }
 
 impl Theirs {
-    fn ask(&mut self, order: &Value) -> Result<Value> {
+    fn request(&mut self, order: &Value) -> Result<Value> {
         let orders = self
             .process
             .stdin
@@ -312,7 +312,7 @@ impl Theirs {
             .ok_or("the child process has no stdin")?;
         writeln!(orders, "{order}")?;
         let mut line = String::new();
-        self.answers.read_line(&mut line)?;
+        self.responses.read_line(&mut line)?;
         Ok(serde_json::from_str(&line)?)
     }
 }
@@ -331,22 +331,22 @@ fn theirs(home: &Path) -> Result<Measured> {
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()?;
-    let answers = BufReader::new(
+    let responses = BufReader::new(
         process
             .stdout
             .take()
             .ok_or("the child process has no stdout")?,
     );
-    let mut theirs = Theirs { process, answers };
+    let mut theirs = Theirs { process, responses };
     let start = |theirs: &mut Theirs, number: u8, nodes: usize| {
         let address = |n: usize| format!("127.0.{number}.{n}:0");
         let addresses: Vec<String> = (1..=nodes).map(address).collect();
-        let started = theirs.ask(&json!({"do": "start", "addresses": addresses}))?;
+        let started = theirs.request(&json!({"do": "start", "addresses": addresses}))?;
         let (host, port) = (format!("127.0.{number}.1"), &started["ports"][0]);
-        theirs.ask(&json!({"do": "join", "host": host, "port": port}))?;
+        theirs.request(&json!({"do": "join", "host": host, "port": port}))?;
         let end = Instant::now() + TIMEOUT;
         loop {
-            let known = theirs.ask(&json!({"do": "known"}))?;
+            let known = theirs.request(&json!({"do": "known"}))?;
             let counts = known["counts"]
                 .as_array()
                 .ok_or("the response has no `counts`")?;
@@ -362,9 +362,11 @@ fn theirs(home: &Path) -> Result<Measured> {
     };
     let order = |count: usize| json!({"do": "look_up", "count": count, "callers": CALLERS});
     start(&mut theirs, 5, FIRST)?;
-    theirs.ask(&order(THEIR_LOOKUPS / 10))?;
-    theirs.ask(&json!({"do": "begin_anew"}))?;
+    theirs.request(&order(THEIR_LOOKUPS / 10))?;
+    theirs.request(&json!({"do": "begin_anew"}))?;
     start(&mut theirs, 6, NODES)?;
-    theirs.ask(&order(THEIR_LOOKUPS / 10))?;
-    Ok(serde_json::from_value(theirs.ask(&order(THEIR_LOOKUPS))?)?)
+    theirs.request(&order(THEIR_LOOKUPS / 10))?;
+    Ok(serde_json::from_value(
+        theirs.request(&order(THEIR_LOOKUPS))?,
+    )?)
 }

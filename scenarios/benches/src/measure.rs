@@ -55,7 +55,7 @@ pub fn percentile(mut values: Vec<f64>, percent: usize) -> f64 {
 }
 
 /// Returns a row without a baseline.
-pub fn alone(name: &str, value: f64, unit: &str, note: &str) -> BenchRow {
+pub fn plain_row(name: &str, value: f64, unit: &str, note: &str) -> BenchRow {
     BenchRow {
         name: name.into(),
         value,
@@ -68,12 +68,18 @@ pub fn alone(name: &str, value: f64, unit: &str, note: &str) -> BenchRow {
 }
 
 /// Returns a row with a baseline value.
-pub fn beside(name: &str, value: f64, unit: &str, baseline: (&str, f64), note: &str) -> BenchRow {
+pub fn baseline_row(
+    name: &str,
+    value: f64,
+    unit: &str,
+    baseline: (&str, f64),
+    note: &str,
+) -> BenchRow {
     BenchRow {
         rival: Some(baseline.0.into()),
         rival_value: Some(baseline.1),
         ratio: Some(value / baseline.1),
-        ..alone(name, value, unit, note)
+        ..plain_row(name, value, unit, note)
     }
 }
 
@@ -99,7 +105,7 @@ mod tests {
 
     #[test]
     fn a_ratio_is_ours_over_the_baseline() {
-        let row = beside("appends", 10.0, "records/s", ("SQLite", 4.0), "");
+        let row = baseline_row("appends", 10.0, "records/s", ("SQLite", 4.0), "");
         assert_eq!(row.ratio, Some(2.5));
     }
 }

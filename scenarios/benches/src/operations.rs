@@ -2,7 +2,7 @@
 
 use crate::{
     engine::{Engine, program},
-    measure::{Result, alone, beside},
+    measure::{Result, baseline_row, plain_row},
 };
 use holdfast_record::worker::BenchRow;
 use std::{
@@ -18,9 +18,9 @@ const VALUE_BYTES: usize = 1_000;
 
 /// Runs the benchmark.
 pub fn rows() -> Result<Vec<BenchRow>> {
-    let folder = crate::scratch::folder()?;
-    let folder = folder.path();
-    let mut lines = BufWriter::new(File::create(folder.join("keys.jsonl"))?);
+    let directory = crate::scratch::temp_dir()?;
+    let directory = directory.path();
+    let mut lines = BufWriter::new(File::create(directory.join("keys.jsonl"))?);
     for key in 0..KEYS {
         writeln!(
             lines,
@@ -28,20 +28,20 @@ pub fn rows() -> Result<Vec<BenchRow>> {
         )?;
     }
     lines.flush()?;
-    let engine = Engine::start(&folder.join("data"), &[])?;
+    let engine = Engine::start(&directory.join("data"), &[])?;
     let endpoint = format!("--endpoint={}", engine.address);
-    let imported = timed(folder, &["kv", "import", "keys.jsonl", &endpoint])?.0;
-    let saved = timed(folder, &["backup", "backup", &endpoint])?.0;
+    let imported = timed(directory, &["kv", "import", "keys.jsonl", &endpoint])?.0;
+    let saved = timed(directory, &["backup", "backup", &endpoint])?.0;
     drop(engine);
     let began = Instant::now();
-    std::fs::copy(folder.join("backup"), folder.join("copy"))?;
-    File::open(folder.join("copy"))?.sync_all()?;
+    std::fs::copy(directory.join("backup"), directory.join("copy"))?;
+    File::open(directory.join("copy"))?.sync_all()?;
     let copied = ("file copy with fsync", began.elapsed().as_secs_f64());
-    let restored = timed(folder, &["restore", "backup", "--data", "restored"])?.0;
-    let engine = Engine::start(&folder.join("restored"), &[])?;
+    let restored = timed(directory, &["restore", "backup", "--data", "restored"])?.0;
+    let engine = Engine::start(&directory.join("restored"), &[])?;
     let endpoint = format!("--endpoint={}", engine.address);
     let (ready, status) = timed(
-        folder,
+        directory,
         &["status", "--ready", "--json", "--timeout=10m", &endpoint],
     )?;
     if serde_json::from_str::<serde_json::Value>(&status)?["status"]["keys"] != KEYS {
@@ -49,11 +49,11 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     }
     let note = format!("{KEYS} keys with {VALUE_BYTES}-byte values, one node, over loopback");
     Ok(vec![
-        alone("JSON Lines import", imported, "s", &note),
-        beside("backup", saved, "s", copied, &note),
-        beside("restore", restored, "s", copied, &note),
-        alone("startup time of the restored node", ready, "s", &note),
-        alone(
+        plain_row("JSON Lines import", imported, "s", &note),
+        baseline_row("backup", saved, "s", copied, &note),
+        baseline_row("restore", restored, "s", copied, &note),
+        plain_row("startup time of the restored node", ready, "s", &note),
+        plain_row(
             "memory of the restored node",
             engine.peak()? / 1e6,
             "MB",
@@ -63,11 +63,11 @@ pub fn rows() -> Result<Vec<BenchRow>> {
 }
 
 /// Runs an `engine` command in a directory. Returns its duration in seconds and its output.
-fn timed(folder: &Path, arguments: &[&str]) -> Result<(f64, String)> {
+fn timed(directory: &Path, arguments: &[&str]) -> Result<(f64, String)> {
     let program = program()?;
     let began = Instant::now();
     let output = Command::new(program)
-        .current_dir(folder)
+        .current_dir(directory)
         .args(arguments)
         .output()?;
     match output.status.success() {

@@ -1,12 +1,12 @@
 //! Measures DHT lookups in overlays of a thousand to a million nodes, with and without dead contacts, and the cost of
 //! simulating such overlays. Runs the production core on the event heap of `holdfast_sim::overlay`.
 
-use crate::measure::{Result, alone, on_cpu};
+use crate::measure::{Result, on_cpu, plain_row};
 use clap::Args;
 use holdfast_kademlia::{Config, Event, Finished, LookupId, Mutant, Request};
 use holdfast_record::worker::BenchRow;
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     overlay::{BEGIN, Honest, Ids, Links, Overlay, Setup},
 };
 use serde::{Deserialize, Serialize};
@@ -172,9 +172,9 @@ impl Case {
         let mut overlay = Overlay::new(setup, Honest, ());
         overlay.add_many(self.nodes);
         overlay.fill_tables();
-        let mut draws = Draws::new(self.seed + round, Domain::Scenario, 0);
+        let mut rng = SeededRng::new(self.seed + round, Domain::Scenario, 0);
         let mut all: Vec<u32> = (0..self.nodes).collect();
-        draws.shuffle(&mut all);
+        rng.shuffle(&mut all);
         let dead = u64::from(self.nodes) * u64::from(self.dead_percent) / 100;
         overlay.kill_many(&all[..dead as usize]);
         overlay
@@ -206,7 +206,7 @@ impl Case {
             ends.extend(done);
             round += 1;
         }
-        let spread = |of: &dyn Fn(&Judged) -> f64| Spread::of(ends.iter().map(of).collect());
+        let spread = |of: &dyn Fn(&LookupOutcome) -> f64| Spread::of(ends.iter().map(of).collect());
         let messages = spread(&|end| f64::from(end.messages));
         Ok(Row {
             nodes: self.nodes,
@@ -217,7 +217,7 @@ impl Case {
             found_closest: spread(&|end| f64::from(u8::from(end.has_closest))).mean,
             recall: spread(&|end| end.recall).mean,
             hops: spread(&|end| f64::from(end.hops)),
-            lookup_ms: spread(&|end| end.took as f64 / 1e6),
+            lookup_ms: spread(&|end| end.elapsed as f64 / 1e6),
             path_ms: spread(&|end| end.path as f64 / 1e6),
             ratio: spread(&|end| end.nearest as f64 / end.path.max(1) as f64),
             nearest_ms: spread(&|end| end.nearest as f64 / 1e6),
@@ -235,18 +235,18 @@ impl Case {
 }
 
 /// The outcome of one lookup.
-struct Judged {
+struct LookupOutcome {
     has_closest: bool,
     recall: f64,
     hops: u32,
-    took: u64,
+    elapsed: u64,
     path: u64,
     nearest: u64,
     messages: u32,
 }
 
 /// Runs lookups on `count` nodes, after warm-up lookups. Returns the outcome of each node's last lookup.
-fn look_up(overlay: &mut Overlay, count: u32) -> Vec<Judged> {
+fn look_up(overlay: &mut Overlay, count: u32) -> Vec<LookupOutcome> {
     let mut requesters = BTreeSet::new();
     while (requesters.len() as u32) < count {
         requesters.extend(overlay.any());
@@ -264,27 +264,27 @@ fn look_up(overlay: &mut Overlay, count: u32) -> Vec<Judged> {
         overlay.run_until(BEGIN + (round + 1) * PAUSE);
     }
     overlay.run_until(overlay.now() + 2 * PAUSE);
-    let told = overlay.take_told();
-    let ends = told.into_iter().filter_map(|told| match told.event {
-        Event::Finished(end) if measured.contains_key(&(told.node, end.lookup)) => {
-            Some(judge(overlay, told.node, &end))
+    let ended = overlay.take_events();
+    let ends = ended.into_iter().filter_map(|ended| match ended.event {
+        Event::Finished(end) if measured.contains_key(&(ended.node, end.lookup)) => {
+            Some(evaluate(overlay, ended.node, &end))
         }
         _ => None,
     });
     ends.collect()
 }
 
-fn judge(overlay: &Overlay, node: u32, end: &Finished<SocketAddrV4>) -> Judged {
+fn evaluate(overlay: &Overlay, node: u32, end: &Finished<SocketAddrV4>) -> LookupOutcome {
     let k = end.closest.len().max(8);
-    let truth = overlay.census().closest(end.target, k, Some(node));
+    let expected = overlay.census().closest(end.target, k, Some(node));
     let found: BTreeSet<_> = end.closest.iter().map(|contact| contact.id).collect();
-    let right = truth.iter().filter(|(id, _)| found.contains(id)).count();
-    Judged {
+    let right = expected.iter().filter(|(id, _)| found.contains(id)).count();
+    LookupOutcome {
         has_closest: end.closest.first().map(|contact| contact.id)
-            == truth.first().map(|(id, _)| *id),
-        recall: right as f64 / truth.len() as f64,
+            == expected.first().map(|(id, _)| *id),
+        recall: right as f64 / expected.len() as f64,
         hops: end.hops,
-        took: end.found_after,
+        elapsed: end.found_after,
         path: end.path,
         nearest: end.nearest_after,
         messages: end.steps.len() as u32 + end.replies,
@@ -474,12 +474,12 @@ pub fn rows() -> Result<Vec<BenchRow>> {
             row.ratio.p50,
             row.ratio.p99
         );
-        rows.push(alone(&name, row.lookup_ms.p50, "ms (median)", &note));
-        rows.push(alone(&name, row.lookup_ms.p99, "ms (p99)", ""));
+        rows.push(plain_row(&name, row.lookup_ms.p50, "ms (median)", &note));
+        rows.push(plain_row(&name, row.lookup_ms.p99, "ms (p99)", ""));
     }
     for (percent, paths) in [(10, 1), (10, 4), (25, 1), (25, 4)] {
         let misled = holdfast_scenarios::kademlia::among_sybils(2_000, percent, paths, 2_000, 1);
-        rows.push(alone(
+        rows.push(plain_row(
             &format!("2,000 nodes, {percent} % Sybils, {paths} paths, correct lookups"),
             100.0 - misled.missed as f64 * 100.0 / misled.ended as f64,
             "%",
@@ -495,20 +495,20 @@ pub fn rows() -> Result<Vec<BenchRow>> {
          datagrams sent per node per second",
         churned.died, churned.datagrams_per_node_second
     );
-    rows.push(alone(
+    rows.push(plain_row(
         "10,000 nodes with churn, one simulated hour",
         churned.cpu_seconds,
         "CPU seconds",
         &note,
     ));
-    rows.push(alone(
+    rows.push(plain_row(
         "churn, simulation speed",
         churned.events_per_cpu_second,
         "events per CPU second",
         "",
     ));
     // RSS would not grow: this process reuses the memory of the larger networks above.
-    rows.push(alone(
+    rows.push(plain_row(
         "churn, memory",
         churned.bytes_per_node,
         "bytes per node",

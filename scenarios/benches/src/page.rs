@@ -1,6 +1,6 @@
 //! Benchmarks link extraction against the tokenizer of html5ever (Servo's parser), used as a minimal link extractor.
 
-use crate::measure::{Result, alone, beside, median, on_cpu};
+use crate::measure::{Result, baseline_row, median, on_cpu, plain_row};
 use holdfast_record::worker::BenchRow;
 use holdfast_web::page::{Options, read};
 use html5ever::{
@@ -62,7 +62,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
             baselines.push(measured[2]);
         }
     }
-    let what = format!(
+    let description = format!(
         "medians of {ROUNDS} rounds of {} MiB, a page of {} KiB with {links} links",
         ROUND_BYTES >> 20,
         html.len() >> 10
@@ -70,27 +70,27 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     let unit = "MB per CPU second";
     let speed = median(rates);
     Ok(vec![
-        beside(
+        baseline_row(
             "page parsing",
             speed,
             unit,
             ("html5ever's tokenizer", median(baselines)),
             &format!(
-                "{what}; Holdfast: charset, links with position and text, style sheets, fragment names, title and \
+                "{description}; Holdfast: charset, links with position and text, style sheets, fragment names, title and \
                  directives; baseline: only resolves href and src attributes"
             ),
         ),
-        alone(
+        plain_row(
             "page parsing with fingerprint",
             median(fulls),
             unit,
-            &format!("{what}; also hashes the words of the text to detect soft 404s"),
+            &format!("{description}; also hashes the words of the text to detect soft 404s"),
         ),
-        alone(
+        plain_row(
             "links",
             speed * links as f64 / (html.len() as f64 / 1e6),
             "links per CPU second",
-            &format!("{what}, without the fingerprint"),
+            &format!("{description}, without the fingerprint"),
         ),
     ])
 }

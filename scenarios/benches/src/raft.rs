@@ -1,7 +1,7 @@
 //! Benchmarks our Raft core against TiKV's `raft` crate, each with three in-memory replicas stepped manually on one
 //! thread.
 
-use crate::measure::{Result, beside, median, on_cpu};
+use crate::measure::{Result, baseline_row, median, on_cpu};
 use holdfast_record::worker::BenchRow;
 
 mod baseline;
@@ -45,7 +45,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
                 baselines.push(rates[1]);
             }
         }
-        beside(
+        baseline_row(
             name,
             median(ours),
             "entries per CPU second",

@@ -3,10 +3,10 @@
 
 use crate::{
     engine::Engine,
-    measure::{Result, alone, beside, cpu_seconds, median, percentile},
+    measure::{Result, baseline_row, cpu_seconds, median, percentile, plain_row},
 };
 use futures_util::{SinkExt, StreamExt, future::join_all};
-use holdfast_crdt::{Document, Place, Reader, StateVector, put_buffer};
+use holdfast_crdt::{Document, Reader, StateVector, TypeRef, put_buffer};
 use holdfast_host::{Host, Stream, tokio_host};
 use holdfast_record::worker::BenchRow;
 use rand_chacha::{
@@ -30,7 +30,7 @@ const ROOMS: usize = 100;
 const COMPARED_ROOMS: usize = 30;
 const BASELINE: &str = "HOLDFAST_Y_WEBSOCKET_SERVER";
 /// The number of clients per room.
-const PEOPLE: usize = 10;
+const CLIENTS: usize = 10;
 /// The mean interval between two keystrokes of one client, and its maximum deviation, in milliseconds.
 const PAUSE: u32 = 500;
 const SPREAD: u32 = 250;
@@ -51,10 +51,10 @@ const UPDATE: u8 = 2;
 
 /// Runs the benchmark.
 pub fn rows() -> Result<Vec<BenchRow>> {
-    let folder = tempfile::tempdir()?;
+    let directory = tempfile::tempdir()?;
     let (first, last) = cores()?;
     let runtime = Builder::new_current_thread().enable_all().build()?;
-    let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
+    let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
     let run = |start: &dyn Fn() -> Result<Engine>, rooms| -> Result<_> {
         // Processes and threads inherit the CPU affinity of the thread that starts them.
         move_to(&first)?;
@@ -68,21 +68,24 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     let home = std::env::var_os(BASELINE).ok_or(format!("{BASELINE} is not set"))?;
     let (baseline, _) = run(&|| Engine::start_y_websocket(home.as_ref()), COMPARED_ROOMS)?;
     let (compared, _) = run(
-        &|| Engine::start(&folder.path().join("compared"), &[]),
+        &|| Engine::start(&directory.path().join("compared"), &[]),
         COMPARED_ROOMS,
     )?;
-    let (measured, peak) = run(&|| Engine::start(&folder.path().join("data"), &[]), ROOMS)?;
+    let (measured, peak) = run(
+        &|| Engine::start(&directory.path().join("data"), &[]),
+        ROOMS,
+    )?;
 
     let seconds = MEASURED.as_secs();
-    let place = match first == last {
+    let location = match first == last {
         true => "on the same core as the node",
         false => "on a different core from the node",
     };
     let note = format!(
-        "{} clients in {ROOMS} rooms, each typing two characters per second for {seconds} s, {place}, using {:.1} s of \
+        "{} clients in {ROOMS} rooms, each typing two characters per second for {seconds} s, {location}, using {:.1} s of \
          CPU; {} edit deliveries; target: 50 ms (p99)",
-        ROOMS * PEOPLE,
-        measured.people,
+        ROOMS * CLIENTS,
+        measured.clients,
         measured.sights.len(),
     );
     let waited = format!(
@@ -90,27 +93,27 @@ pub fn rows() -> Result<Vec<BenchRow>> {
         measured.waited
     );
     Ok(vec![
-        beside(
-            &format!("node CPU time for {} clients", COMPARED_ROOMS * PEOPLE),
+        baseline_row(
+            &format!("node CPU time for {} clients", COMPARED_ROOMS * CLIENTS),
             compared.node,
             "s",
             ("y-websocket", baseline.node),
             "y-websocket stores nothing; target: 1×",
         ),
-        alone(
+        plain_row(
             "edit propagation latency, median",
             median(measured.sights.clone()),
             "ms",
             &note,
         ),
-        alone(
+        plain_row(
             "edit propagation latency, p99",
             percentile(measured.sights, 99),
             "ms",
             "",
         ),
-        alone("node CPU time", measured.node, "s", &waited),
-        alone("node memory", peak / 1e6, "MB peak", ""),
+        plain_row("node CPU time", measured.node, "s", &waited),
+        plain_row("node memory", peak / 1e6, "MB peak", ""),
     ])
 }
 
@@ -152,27 +155,27 @@ struct Measured {
     sights: Vec<f64>,
     /// CPU seconds.
     node: f64,
-    people: f64,
+    clients: f64,
     /// The time that the node's threads waited for a core, seconds.
     waited: f64,
 }
 
 async fn measure(host: &Host, engine: &Engine, rooms: usize) -> Result<Measured> {
-    let mut people = Vec::new();
+    let mut clients = Vec::new();
     for number in 0..rooms {
         let room = Arc::new(Room {
             name: format!("room-{number}"),
-            typed: Mutex::new(vec![Vec::new(); PEOPLE]),
+            typed: Mutex::new(vec![Vec::new(); CLIENTS]),
         });
-        for number in 0..PEOPLE {
-            people.push(Person::come(host, engine.address, room.clone(), number).await?);
+        for number in 0..CLIENTS {
+            clients.push(Client::come(host, engine.address, room.clone(), number).await?);
         }
     }
     let begin = Instant::now() + WARMING;
     let end = begin + MEASURED;
     let mut typing = Vec::new();
-    for person in &mut people {
-        typing.push(person.edit(begin, end));
+    for client in &mut clients {
+        typing.push(client.edit(begin, end));
     }
     let watching = async {
         host.sleep(begin.saturating_duration_since(Instant::now()))
@@ -180,26 +183,26 @@ async fn measure(host: &Host, engine: &Engine, rooms: usize) -> Result<Measured>
         let (share, cpu) = (engine.share()?, cpu_seconds());
         host.sleep(end.saturating_duration_since(Instant::now()))
             .await;
-        let (after, people) = (engine.share()?, cpu_seconds() - cpu);
+        let (after, clients) = (engine.share()?, cpu_seconds() - cpu);
         Ok::<_, Box<dyn std::error::Error + Send + Sync>>(Measured {
             sights: Vec::new(),
             node: (after.ran - share.ran) / 1e3,
-            people,
+            clients,
             waited: (after.waited - share.waited) / 1e3,
         })
     };
     let (typed, measured) = futures_util::future::join(join_all(typing), watching).await;
     typed.into_iter().collect::<Result<()>>()?;
     let mut measured = measured?;
-    for room in people.chunks(PEOPLE) {
-        let text = |person: &Person| person.document.text(&person.text);
+    for room in clients.chunks(CLIENTS) {
+        let text = |client: &Client| client.document.text(&client.text);
         let first = text(&room[0]);
-        if room.iter().any(|person| text(person) != first) {
+        if room.iter().any(|client| text(client) != first) {
             return Err(format!("clients in {} have different texts", room[0].room.name).into());
         }
     }
-    for person in people {
-        measured.sights.extend(person.sights);
+    for client in clients {
+        measured.sights.extend(client.sights);
     }
     Ok(measured)
 }
@@ -212,27 +215,27 @@ struct Room {
 }
 
 /// A typing client with its replica of the document.
-struct Person {
+struct Client {
     host: Host,
     room: Arc<Room>,
     number: usize,
-    draws: ChaCha8Rng,
+    rng: ChaCha8Rng,
     socket: WebSocketStream<Stream>,
     document: Document,
-    text: Place,
+    text: TypeRef,
     /// The number of characters received so far, by author.
-    seen: [usize; PEOPLE],
+    seen: [usize; CLIENTS],
     sights: Vec<f64>,
 }
 
-impl Person {
+impl Client {
     /// Opens the document as soon as the node is ready.
     async fn come(
         host: &Host,
         address: SocketAddr,
         room: Arc<Room>,
         number: usize,
-    ) -> Result<Person> {
+    ) -> Result<Client> {
         let target = format!("ws://{address}/v1/documents/{}", room.name);
         // The buffer is zeroed before each read, so keep it small to limit the clients' CPU usage.
         let config = WebSocketConfig::default().read_buffer_size(READ);
@@ -252,22 +255,24 @@ impl Person {
                 Err(_) => host.sleep(Duration::from_millis(50)).await,
             }
         };
-        let mut person = Person {
+        let mut client = Client {
             host: host.clone(),
-            draws: ChaCha8Rng::seed_from_u64(number as u64),
+            rng: ChaCha8Rng::seed_from_u64(number as u64),
             room,
             number,
             socket,
             document: Document::default(),
-            text: Place::from("text"),
-            seen: [0; PEOPLE],
+            text: TypeRef::from("text"),
+            seen: [0; CLIENTS],
             sights: Vec::new(),
         };
-        person.say(STEP_1, &StateVector::default().encode()).await?;
-        Ok(person)
+        client
+            .send(STEP_1, &StateVector::default().encode())
+            .await?;
+        Ok(client)
     }
 
-    async fn say(&mut self, step: u8, body: &[u8]) -> Result<()> {
+    async fn send(&mut self, step: u8, body: &[u8]) -> Result<()> {
         let mut message = vec![SYNC, step];
         put_buffer(&mut message, body);
         Ok(self.socket.send(Message::binary(message)).await?)
@@ -277,9 +282,8 @@ impl Person {
     async fn edit(&mut self, begin: Instant, end: Instant) -> Result<()> {
         let mut next = Instant::now();
         loop {
-            next += Duration::from_millis(
-                (PAUSE - SPREAD + self.draws.next_u32() % (2 * SPREAD)).into(),
-            );
+            next +=
+                Duration::from_millis((PAUSE - SPREAD + self.rng.next_u32() % (2 * SPREAD)).into());
             if next >= end {
                 break;
             }
@@ -305,29 +309,29 @@ impl Person {
     async fn type_one(&mut self) -> Result<()> {
         let now = Instant::now();
         // Each client writes at a different position.
-        let at = self.document.length(&self.text) as usize * self.number / PEOPLE;
+        let at = self.document.length(&self.text) as usize * self.number / CLIENTS;
         let mut edit = self.document.edit(self.number as u64);
         edit.write(&self.text, at as u32, "a")?;
         let update = edit.finish().ok_or("the edit produced no update")?;
         self.room.typed.lock().expect("no panic under this lock")[self.number].push(now);
-        self.say(UPDATE, &update).await
+        self.send(UPDATE, &update).await
     }
 
     async fn listen(&mut self, begin: Instant, until: Instant) -> Result<()> {
         loop {
             let left = until.saturating_duration_since(Instant::now());
-            let Ok(heard) = self.host.timeout(left, self.socket.next()).await else {
+            let Ok(received) = self.host.timeout(left, self.socket.next()).await else {
                 return Ok(());
             };
-            let heard = heard.ok_or("the node closed a connection")??;
-            if heard.is_binary() {
-                self.hear(&heard.into_data(), begin).await?;
+            let received = received.ok_or("the node closed a connection")??;
+            if received.is_binary() {
+                self.receive(&received.into_data(), begin).await?;
             }
         }
     }
 
-    async fn hear(&mut self, said: &[u8], begin: Instant) -> Result<()> {
-        let mut reader = Reader(said);
+    async fn receive(&mut self, message: &[u8], begin: Instant) -> Result<()> {
+        let mut reader = Reader(message);
         if reader.number()? != u64::from(SYNC) {
             return Ok(());
         }
@@ -335,7 +339,7 @@ impl Person {
         let body = reader.buffer()?;
         if step == u64::from(STEP_1) {
             let update = self.document.encode(&StateVector::decode(body)?);
-            return self.say(STEP_2, &update).await;
+            return self.send(STEP_2, &update).await;
         }
         self.document.apply(body)?;
         let now = Instant::now();

@@ -3,7 +3,7 @@
 use crate::measure::Result;
 
 /// Creates a directory that is removed on drop.
-pub fn folder() -> Result<tempfile::TempDir> {
+pub fn temp_dir() -> Result<tempfile::TempDir> {
     Ok(tempfile::Builder::new()
         .prefix("holdfast-benches-")
         .tempdir()?)

@@ -1,12 +1,12 @@
 //! Benchmarks the simulator's lanes on complete seeds with faults and all checks. The fast lane is compared with
 //! madsim's plain network, which only carries bytes and has no protocol, disk or property checks.
 
-use crate::measure::{Result, alone, beside, mean, median, on_cpu, percentile};
+use crate::measure::{Result, baseline_row, mean, median, on_cpu, percentile, plain_row};
 use holdfast_record::{Lane, SeedRecord, worker::BenchRow};
 use holdfast_scenarios::{Run, Scenario, Source, find, raft_kv::RaftKv};
 use holdfast_sim::{
     check::linearizability::{Model, Operation, check},
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
 };
 use madsim::{Config, net::Endpoint, runtime::Runtime};
 use std::{net::SocketAddr, process::Command};
@@ -17,7 +17,7 @@ const SEEDS_PER_ROUND: u64 = 40;
 
 /// The number of nodes in the madsim group. Each sends requests to all others.
 const NODES: u16 = 5;
-const ASKS_PER_PAIR: u64 = 2_000;
+const REQUESTS_PER_PAIR: u64 = 2_000;
 /// About the size of a short Raft message.
 const PAYLOAD: [u8; 64] = [7; 64];
 const REQUEST: u64 = 0;
@@ -25,7 +25,7 @@ const REQUEST: u64 = 0;
 /// The number of five-node seeds to run in the full lane.
 const FULL_SEEDS: usize = 20;
 /// The maximum number of seeds to search for them, since the node count depends on the seed.
-const MOST_FULL_SEEDS: u64 = 100;
+const MAX_FULL_SEEDS: u64 = 100;
 
 /// Runs the benchmarks.
 pub fn rows() -> Result<Vec<BenchRow>> {
@@ -63,23 +63,23 @@ impl Model for Register {
 /// Measures the linearizability check of a million reads and writes of one register by ten concurrent clients.
 fn search() -> BenchRow {
     const COUNT: usize = 1_000_000;
-    let mut draws = Draws::new(1, Domain::Workload, 0);
+    let mut rng = SeededRng::new(1, Domain::Workload, 0);
     let mut history = Vec::with_capacity(COUNT);
     let (mut state, mut now) = (0, 0);
     // Each operation takes effect at an instant between its call and its return.
     for _ in 0..COUNT {
         now += 10;
-        let write = draws.chance(0.5).then(|| draws.range(0, 5) as u32);
+        let write = rng.chance(0.5).then(|| rng.range(0, 5) as u32);
         state = write.unwrap_or(state);
         history.push(Operation {
-            called: now - draws.range(0, 50).min(now),
-            returned: Some((now + draws.range(0, 50), state)),
+            called: now - rng.range(0, 50).min(now),
+            returned: Some((now + rng.range(0, 50), state)),
             call: write,
         });
     }
     let (verdict, seconds) = on_cpu(|| check(&Register, &history, u64::MAX));
     let note = format!("1,000,000 operations on one key, 10 concurrent: {verdict:?}");
-    alone("linearizability check", seconds, "s of CPU", &note)
+    plain_row("linearizability check", seconds, "s of CPU", &note)
 }
 
 fn fast_lane(scenario: &dyn Scenario) -> Result<Vec<BenchRow>> {
@@ -96,7 +96,7 @@ fn fast_lane(scenario: &dyn Scenario) -> Result<Vec<BenchRow>> {
         let (messages, seconds) = on_cpu(|| ping_pong(round));
         baseline_rates.push(messages as f64 / seconds);
     }
-    let what = format!(
+    let description = format!(
         "medians of {ROUNDS} rounds of {SEEDS_PER_ROUND} seeds of raft-kv, faults on, every property checked, one core"
     );
     let broken = broken(&records);
@@ -108,16 +108,16 @@ fn fast_lane(scenario: &dyn Scenario) -> Result<Vec<BenchRow>> {
             costs.len(),
             simulated_seconds(&records) / costs.len() as f64,
         );
-        alone(name, value, "ms of CPU", &note)
+        plain_row(name, value, "ms of CPU", &note)
     };
     Ok(vec![
-        beside(
+        baseline_row(
             "fast lane, Raft messages",
             median(rates),
             "messages per CPU second",
             ("madsim network only", median(baseline_rates)),
             &format!(
-                "{what}; Holdfast: includes cores, disks, clients and checkers; baseline: {NODES} nodes only exchange \
+                "{description}; Holdfast: includes cores, disks, clients and checkers; baseline: {NODES} nodes only exchange \
                  {}-byte requests through Endpoint{broken}",
                 PAYLOAD.len()
             ),
@@ -129,11 +129,11 @@ fn fast_lane(scenario: &dyn Scenario) -> Result<Vec<BenchRow>> {
             percentile(costs.clone(), 90),
         ),
         load("fast lane", &records),
-        alone(
+        plain_row(
             "fast lane, simulated time",
             median(speeds),
             "simulated seconds per CPU second",
-            &format!("{what}, three-node and five-node seeds{broken}"),
+            &format!("{description}, three-node and five-node seeds{broken}"),
         ),
     ])
 }
@@ -142,7 +142,7 @@ fn fast_lane(scenario: &dyn Scenario) -> Result<Vec<BenchRow>> {
 fn full_lane() -> Result<Vec<BenchRow>> {
     let program = std::env::current_exe()?;
     let mut records: Vec<SeedRecord> = Vec::new();
-    for seed in 0..MOST_FULL_SEEDS {
+    for seed in 0..MAX_FULL_SEEDS {
         if records.len() == FULL_SEEDS {
             break;
         }
@@ -166,13 +166,13 @@ fn full_lane() -> Result<Vec<BenchRow>> {
         broken(&records)
     );
     Ok(vec![
-        alone(
+        plain_row(
             "full lane, simulated time",
             sum(&records, |record| record.simulated_ns) / cpu,
             "simulated seconds per CPU second",
             &note,
         ),
-        alone(
+        plain_row(
             "full lane, five-node seed, mean",
             mean(&costs(&records)),
             "ms of CPU",
@@ -190,13 +190,13 @@ fn nodes_of(seed: u64) -> u32 {
 /// Runs one seed of raft-kv in the full lane and returns its record as JSON.
 pub fn full_seed(seed: u64) -> Result<String> {
     let scenario = find("raft-kv").ok_or("scenario raft-kv not found")?;
-    let record = scenario.run(&one(Lane::Full, seed)).record;
+    let record = scenario.run(&single_run(Lane::Full, seed)).record;
     Ok(serde_json::to_string(&record)?)
 }
 
 /// Returns a row with the load under which the seeds ran.
 fn load(lane: &str, records: &[SeedRecord]) -> BenchRow {
-    alone(
+    plain_row(
         &format!("{lane}, five-node seed, load"),
         sum(records, |record| record.operations) / simulated_seconds(records),
         "completed operations per simulated second",
@@ -225,7 +225,7 @@ fn broken(records: &[SeedRecord]) -> String {
     }
 }
 
-fn one(lane: Lane, seed: u64) -> Run {
+fn single_run(lane: Lane, seed: u64) -> Run {
     Run {
         lane,
         source: Source::Seed(seed),
@@ -236,7 +236,7 @@ fn one(lane: Lane, seed: u64) -> Run {
 }
 
 fn seeds(scenario: &dyn Scenario, seeds: std::ops::Range<u64>) -> Result<Vec<SeedRecord>> {
-    let records = seeds.map(|seed| scenario.run(&one(Lane::Fast, seed)).record);
+    let records = seeds.map(|seed| scenario.run(&single_run(Lane::Fast, seed)).record);
     let records: Vec<SeedRecord> = records.collect();
     if records.iter().all(|record| record.messages == 0) {
         return Err("no message was simulated".into());
@@ -264,29 +264,29 @@ fn ping_pong(seed: u64) -> u64 {
                     let received = server.recv_from(REQUEST, &mut buffer).await;
                     let (_, requester) = received.expect("the endpoint is open");
                     // Responses are tagged with the responder, so that each requester task receives only its own.
-                    let answer = server.send_to(requester, 1 + u64::from(own), &buffer);
-                    answer.await.expect("the endpoint is open");
+                    let response = server.send_to(requester, 1 + u64::from(own), &buffer);
+                    response.await.expect("the endpoint is open");
                 }
             });
             let others = (0..NODES).filter(|other| *other != own);
-            let asking: Vec<_> = others
+            let tasks: Vec<_> = others
                 .map(|other| {
                     let endpoint = endpoint.clone();
                     madsim::task::spawn(async move {
                         let mut buffer = PAYLOAD;
-                        for _ in 0..ASKS_PER_PAIR {
+                        for _ in 0..REQUESTS_PER_PAIR {
                             let sent = endpoint.send_to(address(other), REQUEST, &buffer);
                             sent.await.expect("the endpoint is open");
-                            let answer = endpoint.recv_from(1 + u64::from(other), &mut buffer);
-                            answer.await.expect("the endpoint is open");
+                            let response = endpoint.recv_from(1 + u64::from(other), &mut buffer);
+                            response.await.expect("the endpoint is open");
                         }
-                        2 * ASKS_PER_PAIR
+                        2 * REQUESTS_PER_PAIR
                     })
                 })
                 .collect();
             let mut messages = 0;
-            for asked in asking {
-                messages += asked.await.expect("it asks to the end");
+            for task in tasks {
+                messages += task.await.expect("it asks to the end");
             }
             messages
         }));

@@ -75,7 +75,7 @@ pub fn serve(arguments: &Arguments) -> Result<()> {
     if let Some(file) = &arguments.truth {
         std::fs::write(file, serde_json::to_string_pretty(&site.web.truth_of(0))?)?;
     }
-    say(&Site {
+    print_json(&Site {
         root: site.root().to_string(),
         pages: site.web.origins()[0].pages().to_vec(),
         links: site.web.links().count() as u64,
@@ -90,14 +90,14 @@ pub fn serve(arguments: &Arguments) -> Result<()> {
             .lines()
             .map_while(std::result::Result::ok)
         {
-            let said = match line.trim() {
+            let result = match line.trim() {
                 "reset" => {
                     observed.reset();
-                    say(&Summary::default())
+                    print_json(&Summary::default())
                 }
-                _ => say(&observed.summary()),
+                _ => print_json(&observed.summary()),
             };
-            if said.is_err() {
+            if result.is_err() {
                 break;
             }
         }
@@ -108,7 +108,7 @@ pub fn serve(arguments: &Arguments) -> Result<()> {
     Ok(())
 }
 
-fn say(document: &impl Serialize) -> Result<()> {
+fn print_json(document: &impl Serialize) -> Result<()> {
     let mut output = std::io::stdout().lock();
     writeln!(output, "{}", serde_json::to_string(document)?)?;
     Ok(output.flush()?)

@@ -2,7 +2,7 @@
 
 use crate::{
     groups::configs,
-    measure::{Result, alone, beside, percentile},
+    measure::{Result, baseline_row, percentile, plain_row},
 };
 use holdfast_host::{Host, tokio_host};
 use holdfast_kv::{Kv, KvCommand, Put};
@@ -33,17 +33,17 @@ const TIMEOUT: Duration = Duration::from_secs(900);
 
 /// Runs the benchmark.
 pub fn rows() -> Result<Vec<BenchRow>> {
-    let folder = crate::scratch::folder()?;
+    let directory = crate::scratch::temp_dir()?;
     let runtime = tokio::runtime::Runtime::new()?;
-    let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
-    let run = async { tokio::time::timeout(TIMEOUT, measured(&host, folder.path())).await };
+    let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
+    let run = async { tokio::time::timeout(TIMEOUT, measured(&host, directory.path())).await };
     runtime
         .block_on(run)
         .map_err(|_| format!("the benchmark timed out after {TIMEOUT:?}"))?
 }
 
-async fn measured(host: &Host, folder: &Path) -> Result<Vec<BenchRow>> {
-    let mut configs = configs(folder)?;
+async fn measured(host: &Host, directory: &Path) -> Result<Vec<BenchRow>> {
+    let mut configs = configs(directory)?;
     for config in &mut configs {
         config.raft.snapshot_entries = SNAPSHOT_ENTRIES;
         config.raft.keep_entries = 1;
@@ -65,7 +65,10 @@ async fn measured(host: &Host, folder: &Path) -> Result<Vec<BenchRow>> {
     let quiet = quiet.end().await?;
 
     let beside_copy = Load::start(nodes[0].replica());
-    let (from, to) = (configs[0].node.data.join("tables.db"), folder.join("copy"));
+    let (from, to) = (
+        configs[0].node.data.join("tables.db"),
+        directory.join("copy"),
+    );
     let copying = tokio::task::spawn_blocking(move || copy(&from, &to)).await??;
     let beside_copy = beside_copy.end().await?;
 
@@ -87,15 +90,15 @@ async fn measured(host: &Host, folder: &Path) -> Result<Vec<BenchRow>> {
         BYTES >> 30
     );
     Ok(vec![
-        alone("local snapshot", own * 1e3, "ms", &note),
-        beside(
+        plain_row("local snapshot", own * 1e3, "ms", &note),
+        baseline_row(
             "full transfer to a new member",
             joining,
             "s",
             ("file copy", copying),
             &note,
         ),
-        beside(
+        baseline_row(
             "put p99 during the transfer",
             percentile(busy, 99) * 1e3,
             "ms",
@@ -105,7 +108,7 @@ async fn measured(host: &Host, folder: &Path) -> Result<Vec<BenchRow>> {
             ),
             &note,
         ),
-        alone(
+        plain_row(
             "put p99 before the transfer",
             percentile(quiet, 99) * 1e3,
             "ms",
@@ -157,9 +160,9 @@ fn copy(from: &Path, to: &Path) -> Result<f64> {
         }
     }
     target.sync_all()?;
-    let took = began.elapsed().as_secs_f64();
+    let elapsed = began.elapsed().as_secs_f64();
     std::fs::remove_file(to)?;
-    Ok(took)
+    Ok(elapsed)
 }
 
 /// Puts values until a snapshot is due. Returns the seconds until it is durable.
@@ -198,13 +201,13 @@ impl Load {
         let client = |_| {
             let (replica, ends) = (replica.clone(), ends.clone());
             tokio::spawn(async move {
-                let mut took = Vec::new();
+                let mut durations = Vec::new();
                 while !ends.load(Ordering::Relaxed) {
                     let began = Instant::now();
-                    put(&replica, took.len() as u64).await?;
-                    took.push(began.elapsed().as_secs_f64());
+                    put(&replica, durations.len() as u64).await?;
+                    durations.push(began.elapsed().as_secs_f64());
                 }
-                Ok(took)
+                Ok(durations)
             })
         };
         Load {

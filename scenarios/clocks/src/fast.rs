@@ -14,7 +14,7 @@ use holdfast_harness::{
 use holdfast_journal::Entry;
 use holdfast_sim::{
     check::{Violation, panics::without_panic},
-    draw::{Domain, Draws, node_rng},
+    draw::{Domain, SeededRng, node_rng},
     marks::Marks,
     steps::Steps,
     trace::Trace,
@@ -94,7 +94,7 @@ struct World {
     seed: u64,
     mutant: Option<Mutant>,
     /// The random streams of the current step.
-    draws: Draws,
+    rng: SeededRng,
     names: ChaCha8Rng,
     /// The servers by lane. A server keeps its lane when others leave.
     nodes: BTreeMap<u32, Replica>,
@@ -117,12 +117,12 @@ struct World {
 
 impl World {
     fn new(seed: u64, mutant: Option<Mutant>, trace: Trace) -> World {
-        let mut draws = Draws::new(seed, Domain::Workload, 0);
+        let mut rng = SeededRng::new(seed, Domain::Workload, 0);
         World {
             seed,
             mutant,
-            keys: draws.magnitude(2, KEYS as u64 + 1),
-            draws,
+            keys: rng.magnitude(2, KEYS as u64 + 1),
+            rng,
             names: node_rng(seed, 0, 0, "names", 0),
             nodes: BTreeMap::new(),
             commands: Vec::new(),
@@ -164,7 +164,7 @@ impl World {
 
     /// Picks a server. The choice stays the same when other servers leave.
     fn pick_node(&mut self) -> u32 {
-        let ranks = Draws::new(self.draws.bits(), Domain::Workload, 0);
+        let ranks = SeededRng::new(self.rng.bits(), Domain::Workload, 0);
         let best = self
             .nodes
             .keys()
@@ -173,13 +173,13 @@ impl World {
     }
 
     fn run(&mut self, mut steps: Steps) -> Result<(), Violation> {
-        for at in 0..self.draws.range(2, MAX_SERVERS as u64) {
+        for at in 0..self.rng.range(2, MAX_SERVERS as u64) {
             self.add_node(at as u32);
         }
-        while let Some(draws) = steps.next(&mut self.trace) {
+        while let Some(rng) = steps.next(&mut self.trace) {
             let number = u64::from(steps.number()) + 1;
             self.now = number * STEP_NS;
-            self.draws = draws;
+            self.rng = rng;
             self.step(number)?;
         }
         self.now += STEP_NS;
@@ -188,9 +188,9 @@ impl World {
 
     fn step(&mut self, number: u64) -> Result<(), Violation> {
         let at = self.pick_node();
-        let key = self.draws.range(0, self.keys) as usize;
+        let key = self.rng.range(0, self.keys) as usize;
         self.log.move_to(self.now, at);
-        let choice = self.draws.range(0, 1_000);
+        let choice = self.rng.range(0, 1_000);
         if (940..960).contains(&choice) {
             self.names = node_rng(self.seed, 0, 0, "names", number);
         }
@@ -227,7 +227,7 @@ impl World {
         self.log.call(|| format!("get key {key}"));
         let (found, context) = self.check_key(at, key)?;
         self.log.result(|| format!("{:?}", values_of(found)));
-        let index = self.draws.range(0, REMEMBERED as u64) as usize;
+        let index = self.rng.range(0, REMEMBERED as u64) as usize;
         self.contexts[key][index] = context;
         Ok(())
     }
@@ -308,12 +308,12 @@ impl World {
 
     /// Generates a write context from up to two earlier reads, or from a new one.
     fn context(&mut self, at: u32, key: usize) -> Result<Context, Violation> {
-        if self.draws.chance(0.2) {
+        if self.rng.chance(0.2) {
             return Ok(self.check_key(at, key)?.1);
         }
         let mut context = Context::default();
-        for _ in 0..self.draws.range(0, 3) {
-            let earlier = self.draws.pick(&self.contexts[key]);
+        for _ in 0..self.rng.range(0, 3) {
+            let earlier = self.rng.pick(&self.contexts[key]);
             context.clock.merge(&earlier.clock);
             context.seen.add(earlier.seen);
         }
@@ -358,7 +358,7 @@ impl World {
             headers: Vec::new(),
             written_at: self.now,
         });
-        if self.draws.chance(0.75) || self.partitioned.contains(&at) {
+        if self.rng.chance(0.75) || self.partitioned.contains(&at) {
             return self.append(at, key, &Write::Replace { context, value }, edit);
         }
         let command = Command::Replace {
@@ -374,7 +374,7 @@ impl World {
     /// Increments or deletes a counter.
     fn count(&mut self, at: u32, key: usize) -> Result<(), Violation> {
         self.calls += 1;
-        if self.draws.chance(0.2) && !self.partitioned.contains(&at) {
+        if self.rng.chance(0.2) && !self.partitioned.contains(&at) {
             self.log.call(|| format!("delete counter {key}"));
             self.marks.hit("counter-deleted");
             let command = Command::DeleteCounter(key.to_string());
@@ -382,7 +382,7 @@ impl World {
                 .push((command, Some((key, Edit::DeleteCounter))));
             return Ok(());
         }
-        let increment = self.draws.range(0, 2_000).cast_signed() - 1_000;
+        let increment = self.rng.range(0, 2_000).cast_signed() - 1_000;
         self.log
             .call(|| format!("add {increment} to counter {key}"));
         self.append(at, key, &Write::Count(increment), Edit::Count(increment))
@@ -403,7 +403,7 @@ impl World {
 
     /// Returns the oldest entries of a journal: all of them, or as many as fit into one message.
     fn batch(&mut self, at: u32) -> Vec<Entry> {
-        let limit = self.draws.magnitude(1, 1_000) as usize;
+        let limit = self.rng.magnitude(1, 1_000) as usize;
         self.node(at).entries().take(limit).cloned().collect()
     }
 
@@ -425,7 +425,7 @@ impl World {
 
     fn catch_up(&mut self, at: u32) {
         if !self.partitioned.contains(&at) {
-            let lag = self.draws.range(0, 3) as usize;
+            let lag = self.rng.range(0, 3) as usize;
             let end = self.commands.len().saturating_sub(lag);
             self.log.call(|| format!("apply the log up to {end}"));
             self.apply(at, end);
@@ -478,7 +478,7 @@ impl World {
 
     fn leave_or_join(&mut self, at: u32) {
         let free = (0..MAX_SERVERS as u32).find(|lane| !self.nodes.contains_key(lane));
-        if self.draws.chance(0.5) && self.nodes.len() > 2 {
+        if self.rng.chance(0.5) && self.nodes.len() > 2 {
             self.log.call(|| "leaves".to_owned());
             self.marks.hit("server-left");
             self.nodes.remove(&at);

@@ -24,7 +24,7 @@ use holdfast_harness::{
 };
 use holdfast_host::Host;
 use holdfast_runtime::ServiceList;
-use holdfast_sim::{check::Violation, draw::Draws, full::World};
+use holdfast_sim::{check::Violation, draw::SeededRng, full::World};
 use http::Method;
 use serde_json::json;
 use std::{
@@ -232,19 +232,19 @@ impl Writer {
     /// Reads and writes until the last fault has ended.
     async fn run(mut self) {
         let mut steps = self.world.steps(5..500);
-        while let Some(mut draws) = steps.next().await {
-            let key = draws.range(0, KEYS);
-            let choice = draws.range(0, 10);
-            if self.number >= CLIENTS && (self.node.is_none() || draws.chance(0.2)) {
-                self.node = Some(draws.range(0, self.world.plan().nodes.into()) as u32);
+        while let Some(mut rng) = steps.next().await {
+            let key = rng.range(0, KEYS);
+            let choice = rng.range(0, 10);
+            if self.number >= CLIENTS && (self.node.is_none() || rng.chance(0.2)) {
+                self.node = Some(rng.range(0, self.world.plan().nodes.into()) as u32);
             }
             if choice < 4 {
                 self.read(key).await;
                 continue;
             }
             let value = u64::from(steps.number() * (CLIENTS + LOCAL_CLIENTS) + self.number);
-            let context = self.context(key, &mut draws);
-            let quorum = self.node.map(|node| (node, *draws.pick(&[1, 1, 1, 2])));
+            let context = self.context(key, &mut rng);
+            let quorum = self.node.map(|node| (node, *rng.pick(&[1, 1, 1, 2])));
             self.write(key, (choice < 8).then_some(value), context, quorum)
                 .await;
         }
@@ -282,12 +282,12 @@ impl Writer {
     }
 
     /// Picks the newest context, an older one, or none.
-    fn context(&self, key: u64, draws: &mut Draws) -> Option<Context> {
+    fn context(&self, key: u64, rng: &mut SeededRng) -> Option<Context> {
         let known = &self.contexts[key as usize];
         let last = known.len().checked_sub(1)?;
-        let at = match draws.range(0, 10) {
+        let at = match rng.range(0, 10) {
             0..6 => last,
-            6..9 => draws.range(0, known.len() as u64) as usize,
+            6..9 => rng.range(0, known.len() as u64) as usize,
             _ => return None,
         };
         if at < last {
@@ -406,7 +406,7 @@ fn check_reply(
     reply: KeyReply,
     called: Duration,
 ) -> Context {
-    let values = reply.values.iter().map(|one| one.value.parse());
+    let values = reply.values.iter().map(|sibling| sibling.value.parse());
     let values: Vec<u64> = values
         .collect::<Result<_, _>>()
         .expect("clients write numbers");

@@ -12,7 +12,8 @@ pub mod full;
 
 use holdfast_causality::Mutant;
 use holdfast_harness::{
-    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster::local::bug_number, zoo,
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster::local::bug_number,
+    planted_bugs,
 };
 use holdfast_journal::Mutant as JournalBug;
 use holdfast_record::{

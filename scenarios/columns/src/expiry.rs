@@ -4,7 +4,7 @@ use super::full::{Rows, execute};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use holdfast_columns::api::SQL_PATH;
-use holdfast_harness::{cluster, person::Person};
+use holdfast_harness::{client::TestClient, cluster};
 use holdfast_host::Host;
 use holdfast_node::{
     client::{Call, Client, ClientConfig, Effect},
@@ -37,13 +37,13 @@ fn post(path: &str, sql: &'static str) -> Call {
 
 /// Runs the check on a cluster that has settled. Returns `None` if the run has failed.
 pub(super) async fn check(world: World, host: Host, client_number: u64) -> Option<()> {
-    let mut clickhouse = Person::new(world.clone(), host.clone(), client_number);
+    let mut clickhouse = TestClient::new(world.clone(), host.clone(), client_number);
     let endpoint = format!("{}:{CLICKHOUSE_PORT}", cluster::name(0));
     let config = ClientConfig::single_attempt(vec![endpoint]);
     clickhouse.clients = vec![Client::new(&host, config)];
     clickhouse.insist(None, &post("/", CREATE)).await?;
 
-    let mut client = Person::new(world, host, client_number);
+    let mut client = TestClient::new(world, host, client_number);
     execute::<Value>(&mut client, None, INSERT, Some("brief".into())).await?;
     let optimize = post(SQL_PATH, OPTIMIZE);
     let nodes = client.clients.iter().cycle().take(3);

@@ -2,7 +2,7 @@
 
 use super::{
     NAME,
-    model::{FOLDER, Filter, State, add_column, name, run_query, show},
+    model::{DIRECTORY, Filter, State, add_column, name, run_query, show},
     writer::Writer,
 };
 use holdfast_columns::{
@@ -21,11 +21,11 @@ use holdfast_host::{UnixTime, write_durably};
 use holdfast_replica::{DiskCommand, DiskMachine};
 use holdfast_sim::{
     disk::SimDisk,
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     plan::{DiskProfile, FaultPlan},
     steps::Steps,
 };
-use holdfast_worker::machine::{Machine, Stop, Workload, held_bytes, mismatch};
+use holdfast_worker::machine::{Machine, Stop, Workload, mismatch, snapshot_bytes};
 use std::path::Path;
 
 pub(super) const MARKS: &[&str] = &[
@@ -49,7 +49,7 @@ pub(super) fn run(run: &Run) -> Outcome {
     let began = cpu_ns();
     let plan = run.source.steps_plan(NAME);
     let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
-    let mut world = World::new(&plan, mutant, run.timeline.then_some(FOLDER));
+    let mut world = World::new(&plan, mutant, run.timeline.then_some(DIRECTORY));
     let count = world.machine.draws.magnitude(150, 500) as u32;
     let broken = world.run(Steps::new(&plan, count)).err();
     let operations = world.newest();
@@ -142,8 +142,8 @@ impl Workload for World {
 
 impl World {
     fn new(plan: &FaultPlan, mutant: Option<Mutant>, lane: Option<&str>) -> World {
-        let mut draws = Draws::new(plan.seed, Domain::Workload, 0);
-        let mut sometimes = |rate| if draws.chance(0.4) { rate } else { 0.0 };
+        let mut rng = SeededRng::new(plan.seed, Domain::Workload, 0);
+        let mut sometimes = |rate| if rng.chance(0.4) { rate } else { 0.0 };
         let profile = DiskProfile {
             short_io: sometimes(0.05),
             write_back: sometimes(0.2),
@@ -151,12 +151,12 @@ impl World {
             ..DiskProfile::default()
         };
         let [part_bytes, buffer_bytes, group_rows] = [(2000, 40_000), (200, 20_000), (4, 40)]
-            .map(|(least, most)| draws.magnitude(least, most) as usize);
+            .map(|(min, max)| rng.magnitude(min, max) as usize);
         let mut sizes = Sizes {
             part_bytes,
             buffer_bytes,
             group_rows,
-            fan: draws.range(2, 5) as usize,
+            fan: rng.range(2, 5) as usize,
         };
         if plan.tight {
             sizes.buffer_bytes = 200;
@@ -164,16 +164,16 @@ impl World {
         }
         let (mut schema, history_ns) = (
             Schema::default(),
-            STEP_NS * draws.pick(&[0, 10, 40, 40, 1000]),
+            STEP_NS * rng.pick(&[0, 10, 40, 40, 1000]),
         );
         (0..5).for_each(|_| add_column(&mut schema, Value::Null, None));
         (schema.history, schema.sort_by) = (
             (history_ns / 1000) as i64,
-            draws.pick(&[vec![], vec![2], vec![4, 3]]).clone(),
+            rng.pick(&[vec![], vec![2], vec![4, 3]]).clone(),
         );
         let mut world = World {
             options: StoreOptions {
-                directory: FOLDER.into(),
+                directory: DIRECTORY.into(),
                 identity: 7,
                 sizes,
                 mends: true,
@@ -190,7 +190,7 @@ impl World {
             committed: Vec::new(),
             next_id: 0,
             transactions: 0,
-            machine: Machine::new(plan.chance(), draws, &profile, MARKS, lane),
+            machine: Machine::new(plan.chance(), rng, &profile, MARKS, lane),
         };
         let mut draft = Draft::default();
         draft
@@ -239,7 +239,10 @@ impl World {
     /// Advances a merge by one step.
     fn merge(&mut self, process: &mut Process) -> Result<(), Stop> {
         let Machine {
-            disk, draws, log, ..
+            disk,
+            draws: rng,
+            log,
+            ..
         } = &mut self.machine;
         let store = &mut process.tables.store;
         if let Some(merged) = process.merged.take() {
@@ -248,9 +251,9 @@ impl World {
             self.machine.note("merged");
         } else if let Some(merge) = process.planned.take() {
             log.call(|| "write the merged file".to_owned());
-            process.merged = Some(merge.run(&mut DiskFiles::new(disk, Path::new(FOLDER)))?);
+            process.merged = Some(merge.run(&mut DiskFiles::new(disk, Path::new(DIRECTORY)))?);
         } else {
-            let urge = *draws.pick(&[Urge::Usual, Urge::Usual, Urge::Optimize(1)]);
+            let urge = *rng.pick(&[Urge::Usual, Urge::Usual, Urge::Optimize(1)]);
             log.call(|| format!("plan a merge ({urge:?})"));
             let StoreOptions { sizes, mutant, .. } = self.options;
             process.planned = Merge::plan(store.catalog(), urge, sizes, mutant);
@@ -282,12 +285,17 @@ impl World {
             let message = format!("the content hash of a replica with the same log: {difference}");
             return Err(Stop::Broken("convergence", message));
         }
-        let sent = held_bytes(&other.hold(&mut disk, NOW, Path::new(""))?, &mut disk)?;
-        write_durably(&mut self.machine.disk, Path::new(FOLDER), "received", &sent)?;
+        let sent = snapshot_bytes(&other.hold(&mut disk, NOW, Path::new(""))?, &mut disk)?;
+        write_durably(
+            &mut self.machine.disk,
+            Path::new(DIRECTORY),
+            "received",
+            &sent,
+        )?;
         process.tables.replace(
             &mut self.machine.disk,
             NOW,
-            &Path::new(FOLDER).join("received"),
+            &Path::new(DIRECTORY).join("received"),
         )?;
         self.persisted = other.applied();
         self.machine.note("copied");
@@ -296,22 +304,22 @@ impl World {
 
     /// Queries a version that was opened earlier, or opens one and queries it now or later.
     fn read(&mut self, process: &mut Process) -> Result<(), Stop> {
-        let draws = &mut self.machine.draws;
-        let filters = [Filter::all(), Filter::draw(draws), Filter::draw(draws)];
-        let slot = draws.range(0, process.readers.len() as u64) as usize;
-        let age = draws.magnitude(1, 20) - 1;
-        let is_deferred = draws.chance(0.6);
+        let rng = &mut self.machine.draws;
+        let filters = [Filter::all(), Filter::draw(rng), Filter::draw(rng)];
+        let slot = rng.range(0, process.readers.len() as u64) as usize;
+        let age = rng.magnitude(1, 20) - 1;
+        let is_deferred = rng.chance(0.6);
         if let Some((table, version)) = process.readers[slot].take() {
             return self.check_version(&table, version, &filters);
         }
 
         let version = self.newest().saturating_sub(age);
         let replaced = self.times.get(version as usize + 1);
-        let is_kept = replaced.is_none_or(|at| at + self.history_ns > self.machine.now);
+        let is_retained = replaced.is_none_or(|at| at + self.history_ns > self.machine.now);
         self.machine.log.call(|| format!("open version {version}"));
         let versions = process.tables.store.catalog().find(&name())?.1;
         match versions.view(&name(), Some(Moment::Version(version))) {
-            Err(error) if error.kind == ErrorKind::Version && !is_kept => {
+            Err(error) if error.kind == ErrorKind::Version && !is_retained => {
                 self.machine.log.result(|| "expired".to_owned());
                 self.machine.note("version-expired");
             }

@@ -8,7 +8,7 @@ use holdfast_columns::{
     columnar::Mutant,
 };
 use holdfast_harness::{
-    FullLane, Run, cluster, events::EventMenu, person::Person, record::own_bug,
+    FullLane, Run, client::TestClient, cluster, events::EventMenu, record::own_bug,
 };
 use holdfast_node::{
     config::EngineConfig,
@@ -73,7 +73,7 @@ pub async fn work(world: World) -> u64 {
     let start = |number: u32| {
         let outside = world.clone();
         world.client(&format!("writer-{}", number + 1), move |host| async move {
-            let mut client = Person::new(outside, host, number.into());
+            let mut client = TestClient::new(outside, host, number.into());
             let mut model = Model::new(number);
             model.write(&mut client).await;
             (model, client.requests)
@@ -87,7 +87,7 @@ pub async fn work(world: World) -> u64 {
     cluster::settle(&world).await;
     let outside = world.clone();
     let checker = world.client("checker", move |host| async move {
-        let mut client = Person::new(outside, host, WRITERS.into());
+        let mut client = TestClient::new(outside, host, WRITERS.into());
         for (model, requests) in &models {
             model.check_finally(&mut client).await;
             client.requests += requests;
@@ -115,7 +115,7 @@ struct Model {
 
 /// Sends statements to `node`, or to random nodes, until one responds. Returns `None` if the run has failed.
 pub(crate) async fn execute<T: DeserializeOwned>(
-    client: &mut Person,
+    client: &mut TestClient,
     node: Option<usize>,
     sql: &str,
     key: Option<String>,
@@ -130,7 +130,7 @@ pub(crate) async fn execute<T: DeserializeOwned>(
 
 /// Creates the table of claims, and returns whether it did. Its key is rejected during an upgrade, so only the first writer
 /// waits for it then.
-async fn create_claims(client: &mut Person, writer: u32) -> Option<bool> {
+async fn create_claims(client: &mut TestClient, writer: u32) -> Option<bool> {
     let mut events = client.world.events().into_iter();
     if writer > 0 && events.any(|event| matches!(event.action, Action::Upgrade { .. })) {
         return Some(false);
@@ -147,7 +147,7 @@ async fn create_claims(client: &mut Person, writer: u32) -> Option<bool> {
 }
 
 /// Claims the next slot, and checks that no slot or ticket has been given out twice.
-async fn claim(client: &mut Person) -> Option<()> {
+async fn claim(client: &mut TestClient) -> Option<()> {
     execute::<serde_json::Value>(client, None, CLAIM, None).await?;
     client.world.mark("key-claimed");
     let sql =
@@ -168,13 +168,13 @@ impl Model {
     }
 
     /// In each step, changes the table and reads it again.
-    async fn write(&mut self, client: &mut Person) -> Option<()> {
+    async fn write(&mut self, client: &mut TestClient) -> Option<()> {
         execute::<serde_json::Value>(client, None, CREATE, None).await?;
         let has_claims = create_claims(client, self.writer).await?;
         let mut steps = client.world.steps(5..1_200);
-        while let Some(draws) = steps.next().await {
-            client.draws = draws;
-            let reads_earlier = client.draws.chance(0.3);
+        while let Some(rng) = steps.next().await {
+            client.rng = rng;
+            let reads_earlier = client.rng.chance(0.3);
             self.change(client, steps.number()).await?;
             self.check(client, None, "", &self.batches, "real-time-order")
                 .await?;
@@ -188,13 +188,13 @@ impl Model {
     }
 
     /// Inserts a batch, and sometimes deletes the oldest in the same transaction.
-    async fn change(&mut self, client: &mut Person, batch: u32) -> Option<()> {
+    async fn change(&mut self, client: &mut TestClient, batch: u32) -> Option<()> {
         let writer = self.writer;
-        let rows = client.draws.magnitude(1, 300);
+        let rows = client.rng.magnitude(1, 300);
         let mut sql = format!(
             "INSERT INTO t SELECT {writer}, {batch}, g * 7 % 100 FROM generate_series(1, {rows}) g"
         );
-        if client.draws.chance(0.4)
+        if client.rng.chance(0.4)
             && let Some((oldest, _)) = self.batches.pop_first()
         {
             sql += &format!("; DELETE FROM t WHERE writer = {writer} AND batch = {oldest}");
@@ -209,7 +209,7 @@ impl Model {
     }
 
     /// Checks the current batches on every node, and one earlier version.
-    async fn check_finally(&self, client: &mut Person) -> Option<()> {
+    async fn check_finally(&self, client: &mut TestClient) -> Option<()> {
         for node in 0..client.clients.len() {
             self.check(client, Some(node), "", &self.batches, "durability")
                 .await?;
@@ -220,8 +220,8 @@ impl Model {
         self.check_earlier(client).await
     }
 
-    async fn check_earlier(&self, client: &mut Person) -> Option<()> {
-        let (version, batches) = client.draws.pick(&self.earlier);
+    async fn check_earlier(&self, client: &mut TestClient) -> Option<()> {
+        let (version, batches) = client.rng.pick(&self.earlier);
         client.world.mark("earlier-version-read");
         let as_of = format!(" VERSION AS OF {version}");
         self.check(client, None, &as_of, batches, "model").await
@@ -229,7 +229,7 @@ impl Model {
 
     async fn check(
         &self,
-        client: &mut Person,
+        client: &mut TestClient,
         node: Option<usize>,
         as_of: &str,
         expected: &Batches,

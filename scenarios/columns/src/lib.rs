@@ -16,7 +16,9 @@ mod writer;
 pub use publish::Publishing;
 
 use holdfast_columns::columnar::Mutant;
-use holdfast_harness::{FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, zoo};
+use holdfast_harness::{
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, planted_bugs,
+};
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_worker::info::lane;
 

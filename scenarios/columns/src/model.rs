@@ -8,10 +8,10 @@ use holdfast_columns::{
     },
 };
 use holdfast_host::Disk;
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use std::{collections::BTreeMap, fmt, path::Path};
 
-pub(super) const FOLDER: &str = "tables";
+pub(super) const DIRECTORY: &str = "tables";
 /// The columns. The last one is repeatedly added and dropped.
 pub(super) const COLUMNS: [(&str, Type); 5] = [
     ("id", Type::Int64),
@@ -85,15 +85,15 @@ impl State {
     }
 }
 
-pub(super) fn draw_value(draws: &mut Draws, column: usize) -> Value {
-    let number = draws.range(0, 40) as i64;
+pub(super) fn draw_value(rng: &mut SeededRng, column: usize) -> Value {
+    let number = rng.range(0, 40) as i64;
     match COLUMNS[column].1 {
-        _ if draws.chance(0.05) => Value::Null,
-        Type::Float64 if draws.chance(0.05) => f64::NAN.into(),
+        _ if rng.chance(0.05) => Value::Null,
+        Type::Float64 if rng.chance(0.05) => f64::NAN.into(),
         Type::Float64 => (number as f64 / 4.0).into(),
         Type::Text => format!(
             "{}{number}",
-            draws.pick(&["", "a text that is longer than the bounds of a zone map, "])
+            rng.pick(&["", "a text that is longer than the bounds of a zone map, "])
         )
         .into(),
         _ => number.into(),
@@ -118,12 +118,12 @@ impl Filter {
         }
     }
 
-    pub fn draw(draws: &mut Draws) -> Filter {
-        let column = draws.range(1, 4) as usize;
+    pub fn draw(rng: &mut SeededRng) -> Filter {
+        let column = rng.range(1, 4) as usize;
         Filter {
             column,
-            operator: draws.pick::<&str>(&["=", "=", "<", ">", ">=", "<>"]),
-            value: draw_value(draws, column),
+            operator: rng.pick::<&str>(&["=", "=", "<", ">", ">=", "<>"]),
+            value: draw_value(rng, column),
         }
     }
 
@@ -180,7 +180,7 @@ pub(super) fn run_query(
         Vec::new(),
     );
     let mut context = Context {
-        files: &mut DiskFiles::new(disk, Path::new(FOLDER)),
+        files: &mut DiskFiles::new(disk, Path::new(DIRECTORY)),
         budget: &Budget::new(1 << 30),
         is_wanted: &|| true,
         scanned: Default::default(),

@@ -75,17 +75,19 @@ impl World {
     }
 
     fn insert(&mut self, writer: &mut Writer, process: &mut Process) -> Result<Effect, Stop> {
-        let Machine { draws, log, .. } = &mut self.machine;
+        let Machine {
+            draws: rng, log, ..
+        } = &mut self.machine;
         let width = writer.own.width;
-        let is_inline = draws.chance(0.7);
-        let ids = self.next_id..self.next_id + draws.magnitude(1, 40) as i64;
+        let is_inline = rng.chance(0.7);
+        let ids = self.next_id..self.next_id + rng.magnitude(1, 40) as i64;
         self.next_id = ids.end;
         log.call(|| format!("transaction {}: insert ids {ids:?}", writer.number));
         let rows: Vec<Row> = ids
             .map(|id| {
                 [id.into()]
                     .into_iter()
-                    .chain((1..width).map(|column| draw_value(draws, column)))
+                    .chain((1..width).map(|column| draw_value(rng, column)))
                     .collect()
             })
             .collect();
@@ -104,20 +106,20 @@ impl World {
             .push(Batch::of(COLUMNS[..width].iter().map(|(_, ty)| *ty), &rows))?
             .or(packer.file()?)
             .expect("there are rows");
-        let (upload, length) = (draws.bits().into(), draws.range(200, 2000) as usize);
-        for (number, piece) in file.chunks(length).enumerate() {
-            let piece = Command::Upload {
+        let (upload, length) = (rng.bits().into(), rng.range(200, 2000) as usize);
+        for (number, chunk) in file.chunks(length).enumerate() {
+            let chunk = Command::Upload {
                 upload,
                 offset: (number * length) as u64,
-                bytes: piece.to_vec(),
+                bytes: chunk.to_vec(),
                 ends_file: (number + 1) * length >= file.len(),
             };
-            self.propose(&piece, process)??;
+            self.propose(&chunk, process)??;
             if self.machine.draws.chance(0.2) {
                 self.machine
                     .log
                     .result(|| format!("chunk {number} sent twice"));
-                self.propose(&piece, process)??;
+                self.propose(&chunk, process)??;
             }
         }
         self.machine.log.result(|| "uploaded as a file".to_owned());

@@ -19,7 +19,7 @@ use holdfast_harness::{
 };
 use holdfast_host::read_file;
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
 };
 use std::{collections::BTreeMap, io::Read, path::Path, time::Duration};
@@ -34,7 +34,7 @@ const POLL: Duration = Duration::from_secs(2);
 
 pub(super) async fn run(owner: &mut Owner) -> Checked {
     let world = owner.client.world.clone();
-    let mut draws = Draws::new(world.plan().seed, Domain::Workload, ENTITY + 2);
+    let mut rng = SeededRng::new(world.plan().seed, Domain::Workload, ENTITY + 2);
     owner.list(0).await?;
     owner.jobs.retain(|job| !job.is_deleted);
     for job in &mut owner.jobs {
@@ -54,15 +54,15 @@ pub(super) async fn run(owner: &mut Owner) -> Checked {
     {
         watched.push((index, advance(job, 0).await?, world.now()));
     }
-    let calm = crawl_without_faults(owner, &mut draws).await?;
+    let baseline = crawl_without_faults(owner, &mut rng).await?;
     for job in owner.jobs.iter_mut().filter(|job| !job.revisits) {
-        complete(&world, job, &mut draws, 0.0).await?;
+        complete(&world, job, &mut rng, 0.0).await?;
     }
     for (index, snapshot, since) in watched {
         watch_revisits(owner, index, &snapshot, since).await?;
     }
-    if let Some((mut job, snapshot)) = calm {
-        let status = *draws.pick(&[401, 403, 404]);
+    if let Some((mut job, snapshot)) = baseline {
+        let status = *rng.pick(&[401, 403, 404]);
         job.check_outage(&snapshot, status, COMPLETION).await?;
     }
     Ok(())
@@ -81,14 +81,14 @@ async fn advance(job: &mut Job, raise: u64) -> Checked<Snapshot> {
 async fn complete(
     world: &World,
     job: &mut Job,
-    draws: &mut Draws,
+    rng: &mut SeededRng,
     pausing: f64,
 ) -> Checked<Snapshot> {
     let began = world.now();
     loop {
         let snapshot = advance(job, 5).await?;
         if snapshot.is_complete() {
-            job.check_sitemap(&snapshot, draws).await?;
+            job.check_sitemap(&snapshot, rng).await?;
         }
         let waited = world.now() - began;
         // A time budget may be shorter than the delay before the next request.
@@ -104,12 +104,12 @@ async fn complete(
         })?;
 
         world
-            .sleep(Duration::from_millis(draws.range(100, 900)) + waited / 10)
+            .sleep(Duration::from_millis(rng.range(100, 900)) + waited / 10)
             .await;
-        if draws.chance(pausing) && waited < SETTLING {
+        if rng.chance(pausing) && waited < SETTLING {
             job.pause().await?;
             world
-                .sleep(Duration::from_millis(draws.magnitude(150, 2_500)))
+                .sleep(Duration::from_millis(rng.magnitude(150, 2_500)))
                 .await;
         }
     }
@@ -119,17 +119,17 @@ async fn complete(
 /// Returns the job if it is complete.
 async fn crawl_without_faults(
     owner: &Owner,
-    draws: &mut Draws,
+    rng: &mut SeededRng,
 ) -> Checked<Option<(Job, Snapshot)>> {
     let world = &owner.client.world;
-    let mut options = Options::draw(draws);
+    let mut options = Options::draw(rng);
     options.revisits = false;
-    options.archive |= draws.chance(0.4);
-    let mut site = generate::mixed(draws, "calm", options);
+    options.archive |= rng.chance(0.4);
+    let mut site = generate::mixed(rng, "calm", options);
     site.latency = Duration::from_millis(150);
 
-    let mut job = Job::start(&owner.client, &owner.web, site, draws).await?;
-    let snapshot = complete(world, &mut job, draws, 0.6).await?;
+    let mut job = Job::start(&owner.client, &owner.web, site, rng).await?;
+    let snapshot = complete(world, &mut job, rng, 0.6).await?;
     // A write error from the time of the faults may still have been pending.
     let is_disturbed = job.is_frozen || job.was_stuck;
     if is_disturbed || !snapshot.is_complete() {

@@ -10,13 +10,13 @@ use super::{
         Validator, split,
     },
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use std::{collections::BTreeMap, time::Duration};
 
 /// The number of months of an endless calendar that a job may read: those near the start, plus 100.
 const MONTHS: u64 = 111;
 const NEAR_MONTHS: u64 = 9;
-const FOLDERS: [&str; 9] = [
+const DIRECTORIES: [&str; 9] = [
     "/",
     "/",
     "/docs/",
@@ -29,7 +29,7 @@ const FOLDERS: [&str; 9] = [
 ];
 
 struct Generator<'a> {
-    draws: &'a mut Draws,
+    rng: &'a mut SeededRng,
     site: Site,
     home: String,
     /// The URLs of the HTML pages, in order of creation.
@@ -39,14 +39,14 @@ struct Generator<'a> {
 }
 
 /// Generates a site of any shape.
-pub(super) fn site(draws: &mut Draws, name: &str) -> Site {
-    match draws.range(0, 200) {
-        0 => many_hosts(draws, name, 1_100),
-        1..12 => many_hosts(draws, name, 40),
+pub(super) fn site(rng: &mut SeededRng, name: &str) -> Site {
+    match rng.range(0, 200) {
+        0 => many_hosts(rng, name, 1_100),
+        1..12 => many_hosts(rng, name, 40),
         12..28 => calendar(name),
         _ => {
-            let options = Options::draw(draws);
-            mixed(draws, name, options)
+            let options = Options::draw(rng);
+            mixed(rng, name, options)
         }
     }
 }
@@ -63,7 +63,7 @@ fn empty(name: &str, options: Options) -> Site {
 }
 
 /// Returns a tree of subdomains with one page each.
-fn many_hosts(draws: &mut Draws, name: &str, count: u64) -> Site {
+fn many_hosts(rng: &mut SeededRng, name: &str, count: u64) -> Site {
     let options = Options {
         scope: Some(Scope::Domain),
         no_sitemaps: true,
@@ -81,7 +81,7 @@ fn many_hosts(draws: &mut Draws, name: &str, count: u64) -> Site {
             links: children.map(|child| Link::to(&url(child))).collect(),
             ..Page::default()
         };
-        let robots = Robots::with_delay(Duration::from_secs(draws.range(0, 3)));
+        let robots = Robots::with_delay(Duration::from_secs(rng.range(0, 3)));
         site.hosts.insert(split(&url(number)).0.to_owned(), robots);
         site.resources.insert(url(number), Resource::Page(page));
     }
@@ -121,25 +121,25 @@ fn calendar(name: &str) -> Site {
 }
 
 /// Generates a few related hosts with every kind of resource and link.
-pub(super) fn mixed(draws: &mut Draws, name: &str, options: Options) -> Site {
-    let host = format!("{}{name}.test", draws.pick(&["", "", "www."]));
+pub(super) fn mixed(rng: &mut SeededRng, name: &str, options: Options) -> Site {
+    let host = format!("{}{name}.test", rng.pick(&["", "", "www."]));
     let path = match options.scope {
-        Some(Scope::Prefix) => draws.pick(&["/docs/", "/docs", "/docs/index.html"]),
+        Some(Scope::Prefix) => rng.pick(&["/docs/", "/docs", "/docs/index.html"]),
         _ => "/",
     };
     let size = if options.revisits {
-        draws.range(1, 6)
+        rng.range(1, 6)
     } else {
-        draws.range(2, 24)
+        rng.range(2, 24)
     };
     let mut generator = Generator {
         site: empty(name, options),
         home: format!("http://{host}{path}"),
         pages: Vec::new(),
         count: 0,
-        draws,
+        rng,
     };
-    generator.site.latency = Duration::from_millis(*generator.draws.pick(&[1, 20, 150]));
+    generator.site.latency = Duration::from_millis(*generator.rng.pick(&[1, 20, 150]));
 
     generator.add_starts();
     for _ in 0..size {
@@ -155,7 +155,7 @@ impl Generator<'_> {
         let name = self.site.name.clone();
         let home = self.home.clone();
         self.add_page(&home);
-        let start = match self.draws.range(0, 10) {
+        let start = match self.rng.range(0, 10) {
             0 => {
                 let url = format!("http://old-{name}.test/");
                 let link = Link::to(&home);
@@ -166,7 +166,7 @@ impl Generator<'_> {
             }
             1 => {
                 let url = format!("http://{}/start.xml", split(&home).0);
-                let format = *self.draws.pick(&[SitemapFormat::Xml, SitemapFormat::Rss]);
+                let format = *self.rng.pick(&[SitemapFormat::Xml, SitemapFormat::Rss]);
                 self.site.resources.insert(
                     url.clone(),
                     Resource::Sitemap {
@@ -180,7 +180,7 @@ impl Generator<'_> {
         };
         self.site.start_urls.push(start);
 
-        if self.draws.chance(0.5) {
+        if self.rng.chance(0.5) {
             let url = format!("http://{SHARED_HOST}/{name}/");
             self.add_page(&url);
             self.site.start_urls.push(url);
@@ -188,7 +188,7 @@ impl Generator<'_> {
     }
 
     fn add_page(&mut self, url: &str) {
-        let draws = &mut *self.draws;
+        let rng = &mut *self.rng;
         let is_start = self.site.start_urls.is_empty() || url.ends_with('/');
         let mut directive = |share| {
             let all = [
@@ -197,8 +197,8 @@ impl Generator<'_> {
                 Directive::OwnHeader,
                 Directive::ForeignHeader,
             ];
-            if draws.chance(share) {
-                *draws.pick(&all)
+            if rng.chance(share) {
+                *rng.pick(&all)
             } else {
                 Directive::Absent
             }
@@ -206,32 +206,32 @@ impl Generator<'_> {
         let mut page = Page {
             nofollow: directive(if is_start { 0.03 } else { 0.12 }),
             noindex: directive(0.15),
-            validator: *draws.pick(&[
+            validator: *rng.pick(&[
                 Validator::None,
                 Validator::ETag,
                 Validator::ETag,
                 Validator::LastModified,
             ]),
-            base: draws
+            base: rng
                 .chance(0.2)
                 .then(|| format!("http://{}/docs/", split(url).0)),
-            is_long: !is_start && draws.chance(0.1),
-            is_volatile: self.site.options.revisits && draws.chance(0.3),
+            is_long: !is_start && rng.chance(0.1),
+            is_volatile: self.site.options.revisits && rng.chance(0.3),
             ..Page::default()
         };
-        if draws.chance(0.15) {
-            let status = *draws.pick(&[429, 429, 503, 503, 502, 504, 500, 408]);
+        if rng.chance(0.15) {
+            let status = *rng.pick(&[429, 429, 503, 503, 502, 504, 500, 408]);
             let is_overload = matches!(status, 429 | 503);
             page.outage = Outage {
                 // This leaves an attempt for a network error.
                 requests: if is_overload && !is_start {
-                    draws.range(1, 3) as usize
+                    rng.range(1, 3) as usize
                 } else {
                     1
                 },
                 status,
-                retry_after: (is_overload && draws.chance(0.7))
-                    .then(|| Duration::from_secs(draws.range(2, 6))),
+                retry_after: (is_overload && rng.chance(0.7))
+                    .then(|| Duration::from_secs(rng.range(2, 6))),
             };
         }
         self.pages.push(url.to_owned());
@@ -246,40 +246,35 @@ impl Generator<'_> {
         let name = &self.site.name;
         let host = match split(parent).0 {
             SHARED_HOST => return format!("http://{SHARED_HOST}/{name}/p{}{suffix}", self.count),
-            host if self.draws.chance(0.75) => host.to_owned(),
-            _ => format!(
-                "{}{name}.test",
-                self.draws.pick(&["", "www.", "sub.", "not"])
-            ),
+            host if self.rng.chance(0.75) => host.to_owned(),
+            _ => format!("{}{name}.test", self.rng.pick(&["", "www.", "sub.", "not"])),
         };
         format!(
             "http://{host}{}p{}{suffix}",
-            self.draws.pick(&FOLDERS),
+            self.rng.pick(&DIRECTORIES),
             self.count
         )
     }
 
     /// Adds a resource that a page can link to. Returns its URL.
     fn add_resource(&mut self, parent: &str) -> String {
-        let suffix = *self
-            .draws
-            .pick(&["", "", "", "", ".php", ".php5", "?view=1"]);
+        let suffix = *self.rng.pick(&["", "", "", "", ".php", ".php5", "?view=1"]);
         let url = self.new_url(parent, suffix);
-        let resource = match self.draws.range(0, 40) {
+        let resource = match self.rng.range(0, 40) {
             0..6 => {
-                let target = match self.draws.range(0, 8) {
+                let target = match self.rng.range(0, 8) {
                     0 => url.clone(),
                     1 if split(parent).0 != SHARED_HOST => self.home.clone(),
                     _ => self.add_resource(&url),
                 };
                 Resource::Redirect {
-                    status: *self.draws.pick(&[301, 302, 303, 307, 308]),
+                    status: *self.rng.pick(&[301, 302, 303, 307, 308]),
                     link: self.link(&url, &target, Element::Anchor),
                 }
             }
-            6..9 => Resource::Error(*self.draws.pick(&[401, 403, 404, 410])),
+            6..9 => Resource::Error(*self.rng.pick(&[401, 403, 404, 410])),
             // Its retries take over a minute.
-            9 if !self.site.options.revisits && self.draws.chance(0.1) => Resource::Error(503),
+            9 if !self.site.options.revisits && self.rng.chance(0.1) => Resource::Error(503),
             9 => Resource::Error(500),
             _ => {
                 self.add_page(&url);
@@ -292,9 +287,9 @@ impl Generator<'_> {
 
     /// Links a new resource from an existing page.
     fn grow(&mut self) {
-        let index = self.draws.magnitude(1, self.pages.len() as u64 + 1) - 1;
+        let index = self.rng.magnitude(1, self.pages.len() as u64 + 1) - 1;
         let parent = self.pages[index as usize].clone();
-        let (target, element) = match self.draws.range(0, 24) {
+        let (target, element) = match self.rng.range(0, 24) {
             0 | 1 => (self.add_image(&parent), Element::Image),
             2 => {
                 let url = self.new_url(&parent, ".css");
@@ -324,13 +319,13 @@ impl Generator<'_> {
         // Pages of the shared host may be read before a redirect of the start URL has widened the scope.
         pages.retain(|url| split(url).0 != SHARED_HOST);
         for url in &pages {
-            match self.draws.range(0, 12) {
+            match self.rng.range(0, 12) {
                 0 => self.add_link(url, &self.home.clone(), Element::Canonical),
                 1 => self.add_link(url, url, Element::Canonical),
                 2 | 3 => self.add_link(url, &self.home.clone(), Element::Anchor),
                 // With two paths to a page, its depth would depend on timing.
                 4..7 if self.site.options.max_depth.is_none() => {
-                    let target = self.draws.pick(&pages);
+                    let target = self.rng.pick(&pages);
                     self.add_link(url, target, Element::Anchor);
                 }
                 _ => {}
@@ -351,7 +346,7 @@ impl Generator<'_> {
         let (host, path) = split(target);
         let directory = &base[..=base.rfind('/').unwrap_or(0)];
         let relative = target.strip_prefix(directory);
-        let mut href = match (self.draws.range(0, 8), relative) {
+        let mut href = match (self.rng.range(0, 8), relative) {
             (0..4, Some(relative)) => format!("./{relative}"),
             (0 | 4, _) if split(base).0 == host => path.to_owned(),
             (1 | 5, _) => format!("//{host}/other/..{path}"),
@@ -360,7 +355,7 @@ impl Generator<'_> {
         };
 
         let separator = if path.contains('?') { '&' } else { '?' };
-        match self.draws.range(0, 8) {
+        match self.rng.range(0, 8) {
             _ if element == Element::Canonical => {}
             0 => href += "#section",
             1 => href += &format!("{separator}utm_source=feed"),
@@ -396,17 +391,15 @@ impl Generator<'_> {
             } else {
                 500
             };
-            let mut robots = match self.draws.range(0, 20) {
-                0..4 => Robots::with_status(*self.draws.pick(&[401, 403, 404, 410])),
-                4 | 5 if !options.revisits => {
-                    Robots::with_status(*self.draws.pick(&[429, 500, 503]))
-                }
-                _ => Robots::draw(self.draws, &[500, 1_000, longest]),
+            let mut robots = match self.rng.range(0, 20) {
+                0..4 => Robots::with_status(*self.rng.pick(&[401, 403, 404, 410])),
+                4 | 5 if !options.revisits => Robots::with_status(*self.rng.pick(&[429, 500, 503])),
+                _ => Robots::draw(self.rng, &[500, 1_000, longest]),
             };
-            if self.draws.chance(0.4) {
+            if self.rng.chance(0.4) {
                 self.add_sitemap(&host, "/sitemap.xml");
             }
-            if robots.status == 200 && self.draws.chance(0.3) {
+            if robots.status == 200 && self.rng.chance(0.3) {
                 robots.sitemaps.push(self.add_sitemap(&host, "/map.xml"));
             }
             self.site.hosts.insert(host, robots);
@@ -416,15 +409,19 @@ impl Generator<'_> {
     /// Adds a sitemap that lists a page to which nothing links. Returns its URL.
     fn add_sitemap(&mut self, host: &str, path: &str) -> String {
         self.count += 1;
-        let orphan = format!("http://{host}{}p{}", self.draws.pick(&FOLDERS), self.count);
+        let orphan = format!(
+            "http://{host}{}p{}",
+            self.rng.pick(&DIRECTORIES),
+            self.count
+        );
         self.add_page(&orphan);
         let mut urls = self.pages.clone();
-        urls.retain(|url| *url == orphan || (split(url).0 == host && self.draws.chance(0.3)));
+        urls.retain(|url| *url == orphan || (split(url).0 == host && self.rng.chance(0.3)));
 
         let url = format!("http://{host}{path}");
         let mut format =
             *self
-                .draws
+                .rng
                 .pick(&[SitemapFormat::Xml, SitemapFormat::Text, SitemapFormat::Gzip]);
         if format == SitemapFormat::Gzip {
             let part = format!("{url}.gz");
@@ -446,7 +443,7 @@ pub(super) fn shared_robots() -> Robots {
 }
 
 /// Changes a page that the job has recorded: it vanishes, returns, or gets a new text and perhaps a new link.
-pub(super) fn change(draws: &mut Draws, site: &mut Site, url: &str) {
+pub(super) fn change(rng: &mut SeededRng, site: &mut Site, url: &str) {
     let Some(page) = site
         .page_mut(url)
         .filter(|page| !page.is_volatile && !page.is_optional)
@@ -454,14 +451,14 @@ pub(super) fn change(draws: &mut Draws, site: &mut Site, url: &str) {
         return;
     };
     // A page with a new link stays, so that the link is found.
-    if page.is_gone || (page.edition == 0 && draws.chance(0.4)) {
+    if page.is_gone || (page.edition == 0 && rng.chance(0.4)) {
         page.is_gone = !page.is_gone;
         page.was_ever_gone = true;
         return;
     }
 
     page.edition += 1;
-    if draws.chance(0.5) && !url.contains("/calendar/") {
+    if rng.chance(0.5) && !url.contains("/calendar/") {
         let child = format!(
             "{}-new{}",
             url.split('?').next().unwrap_or(url),

@@ -14,7 +14,7 @@ use holdfast_harness::{
     rest::{Response, RestClient, command, expect_fields},
 };
 use holdfast_node::http::ProblemKind;
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use http::Method;
 use serde_json::{Value, json};
 use std::{
@@ -59,13 +59,13 @@ impl Job {
         client: &Arc<RestClient>,
         web: &Arc<Web>,
         site: Site,
-        draws: &mut Draws,
+        rng: &mut SeededRng,
     ) -> Checked<Job> {
         let name = site.name.clone();
         let options = site.options.clone();
         let expected = json!({"url": site.start_urls[0], "status": "running", "priority": options.priority.unwrap_or(0), "waiting": site.start_urls.len()});
         let mut urls = site.start_urls.clone();
-        if draws.chance(0.2) {
+        if rng.chance(0.2) {
             urls.push(format!("{}?utm_medium=mail#top", urls[0]));
         }
         if site.hosts.len() > 1_000 {
@@ -77,7 +77,7 @@ impl Job {
         let call =
             command(Method::POST, JOBS, &format!("crawl-{name}")).json(&options.request(&urls));
         let reply = client.send(&call).await?.expect(Ok(expected))?;
-        if draws.chance(0.15) {
+        if rng.chance(0.15) {
             let repeated = client.send(&call).await?.body()?;
             expect_equal(
                 "exactly-once",
@@ -337,7 +337,7 @@ impl Job {
         let options = self
             .web
             .with(&self.name, |crawl| crawl.site.options.request(&[]));
-        let kept = [
+        let preserved = [
             "scope",
             "exclude",
             "include",
@@ -347,14 +347,14 @@ impl Job {
             "max_bytes",
             "assets",
         ];
-        let kept = kept
+        let preserved = preserved
             .into_iter()
             .map(|name| (name, options[name].clone()))
             .collect();
         expect_fields(
             "answers",
             "the options of a resumed job",
-            &kept,
+            &preserved,
             &reply["options"],
         )?;
 
@@ -377,11 +377,11 @@ impl Job {
     }
 
     /// Changes some of the recorded pages.
-    pub fn change_site(&self, snapshot: &Snapshot, draws: &mut Draws) {
+    pub fn change_site(&self, snapshot: &Snapshot, rng: &mut SeededRng) {
         self.web.with(&self.name, |crawl| {
             for url in snapshot.pages.keys() {
-                if draws.chance(0.3) {
-                    generate::change(draws, &mut crawl.site, url);
+                if rng.chance(0.3) {
+                    generate::change(rng, &mut crawl.site, url);
                 }
             }
             crawl.prediction = predict(&crawl.site);
@@ -396,11 +396,11 @@ impl Job {
     }
 
     /// Checks that an operation on the deleted job is rejected.
-    pub async fn expect_not_found(&mut self, draws: &mut Draws) -> Checked {
-        let response = match draws.range(0, 6) {
+    pub async fn expect_not_found(&mut self, rng: &mut SeededRng) -> Checked {
+        let response = match rng.range(0, 6) {
             0 => self.send(Method::DELETE, "").await?,
             1 | 2 => {
-                self.send(Method::POST, draws.pick::<&str>(&["/pause", "/resume"]))
+                self.send(Method::POST, rng.pick::<&str>(&["/pause", "/resume"]))
                     .await?
             }
             _ => {
@@ -408,7 +408,7 @@ impl Job {
                     .get(format!(
                         "{JOBS}/{}{}",
                         self.id,
-                        draws.pick(&["", "/pages", "/sitemap"])
+                        rng.pick(&["", "/pages", "/sitemap"])
                     ))
                     .await?
             }
@@ -450,7 +450,7 @@ impl Job {
     }
 
     /// Checks the sitemap of a complete job, for its first host or another one.
-    pub async fn check_sitemap(&self, snapshot: &Snapshot, draws: &mut Draws) -> Checked {
+    pub async fn check_sitemap(&self, snapshot: &Snapshot, rng: &mut SeededRng) -> Checked {
         let (host, query) = self.web.with(&self.name, |crawl| {
             let start = &crawl.site.start_urls[0];
             let home = match crawl.site.resources.get(start) {
@@ -461,10 +461,10 @@ impl Job {
                 }
                 _ => start,
             };
-            if draws.chance(0.7) {
+            if rng.chance(0.7) {
                 return (split(home).0.to_owned(), String::new());
             }
-            let host = *draws.pick(&Vec::from_iter(crawl.site.hosts.keys()));
+            let host = *rng.pick(&Vec::from_iter(crawl.site.hosts.keys()));
             (host.clone(), format!("?site=http://{host}/"))
         });
         let expected = self.web.with(&self.name, |crawl| {

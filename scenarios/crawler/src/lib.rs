@@ -23,12 +23,12 @@ mod web;
 use holdfast_crawl::Mutant;
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
-    record::own_bug, zoo,
+    planted_bugs, record::own_bug,
 };
 use holdfast_node::config::EngineConfig;
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
     plan::{FaultKind, FaultPlan, Target},
 };
@@ -130,9 +130,9 @@ impl Scenario for Crawler {
 fn plan(seed: u64) -> FaultPlan {
     let mut plan = cluster::faults(seed, &cluster::menu(NAME, 25 * SECOND, 600 * SECOND));
     cluster::spare_clients(&mut plan);
-    let mut draws = Draws::new(seed, Domain::Workload, ENTITY);
-    if draws.chance(0.3) {
-        let at = draws.range(5 * SECOND, plan.horizon_ns - 1);
+    let mut rng = SeededRng::new(seed, Domain::Workload, ENTITY);
+    if rng.chance(0.3) {
+        let at = rng.range(5 * SECOND, plan.horizon_ns - 1);
         let (targets, delta_ns) = (vec![Target::All], -1800 * SECOND as i64);
         plan.add(at, None, FaultKind::ClockStep { targets, delta_ns });
     }
@@ -202,7 +202,7 @@ pub async fn work(world: World) -> u64 {
 
 /// Runs the URLFrontier client, if the seed has one.
 async fn use_frontier(world: &World) -> Option<frontier::Crawls> {
-    if !Draws::new(world.plan().seed, Domain::Workload, ENTITY + 3).chance(0.6) {
+    if !SeededRng::new(world.plan().seed, Domain::Workload, ENTITY + 3).chance(0.6) {
         return None;
     }
     let own = world.clone();

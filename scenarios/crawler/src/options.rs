@@ -1,6 +1,6 @@
 //! The options of a job.
 
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -49,42 +49,42 @@ pub(super) fn span(duration: Duration) -> String {
 }
 
 impl Options {
-    pub fn draw(draws: &mut Draws) -> Options {
+    pub fn draw(rng: &mut SeededRng) -> Options {
         let mut patterns = |all: &[&'static str], share| {
-            Vec::from_iter(all.iter().copied().filter(|_| draws.chance(share)))
+            Vec::from_iter(all.iter().copied().filter(|_| rng.chance(share)))
         };
         let exclude = patterns(&["/private/", ".php$", "1.png$", "sub."], 0.12);
         let include = patterns(&["/docs", "test/p"], 0.1);
         let scopes = [Scope::Prefix, Scope::Host, Scope::Domain, Scope::Any];
         let mut options = Options {
-            scope: draws.chance(0.85).then(|| *draws.pick(&scopes)),
+            scope: rng.chance(0.85).then(|| *rng.pick(&scopes)),
             exclude,
             include,
-            ignores_parameter: draws.chance(0.3),
-            assets: draws.chance(0.3),
-            max_depth: draws.chance(0.25).then(|| draws.range(0, 4)),
-            truncates: draws.chance(0.2),
-            delay: draws
+            ignores_parameter: rng.chance(0.3),
+            assets: rng.chance(0.3),
+            max_depth: rng.chance(0.25).then(|| rng.range(0, 4)),
+            truncates: rng.chance(0.2),
+            delay: rng
                 .chance(0.85)
-                .then(|| Duration::from_millis(*draws.pick(&[0, 100, 200, 200, 400]))),
-            max_delay: draws
+                .then(|| Duration::from_millis(*rng.pick(&[0, 100, 200, 200, 400]))),
+            max_delay: rng
                 .chance(0.6)
-                .then(|| Duration::from_millis(*draws.pick(&[150, 700, 1_500]))),
-            ignore_robots: draws.chance(0.1),
-            no_sitemaps: draws.chance(0.3),
-            revisits: draws.chance(0.25),
-            priority: draws.chance(0.3).then(|| *draws.pick(&[-1, 0, 5])),
-            archive: draws.chance(0.2),
-            publish_sitemap: draws.chance(0.5),
+                .then(|| Duration::from_millis(*rng.pick(&[150, 700, 1_500]))),
+            ignore_robots: rng.chance(0.1),
+            no_sitemaps: rng.chance(0.3),
+            revisits: rng.chance(0.25),
+            priority: rng.chance(0.3).then(|| *rng.pick(&[-1, 0, 5])),
+            archive: rng.chance(0.2),
+            publish_sitemap: rng.chance(0.5),
             ..Options::default()
         };
         if !options.revisits {
-            options.max_pages = draws.chance(0.2).then(|| draws.range(1, 10));
-            options.max_pages_per_host = draws.chance(0.15).then(|| draws.range(1, 5));
-            options.max_time = draws
+            options.max_pages = rng.chance(0.2).then(|| rng.range(1, 10));
+            options.max_pages_per_host = rng.chance(0.15).then(|| rng.range(1, 5));
+            options.max_time = rng
                 .chance(0.1)
-                .then(|| Duration::from_secs(draws.range(1, 5)));
-            options.max_bytes = draws.chance(0.1).then(|| draws.range(1, 2_000));
+                .then(|| Duration::from_secs(rng.range(1, 5)));
+            options.max_bytes = rng.chance(0.1).then(|| rng.range(1, 2_000));
         }
         options
     }
@@ -143,7 +143,7 @@ impl Options {
 }
 
 /// Returns a request to start a job that has one invalid option.
-pub(super) fn invalid_request(draws: &mut Draws) -> Value {
+pub(super) fn invalid_request(rng: &mut SeededRng) -> Value {
     let invalid = [
         ("urls", json!([])),
         ("urls", json!(["ftp://invalid.test/"])),
@@ -157,7 +157,7 @@ pub(super) fn invalid_request(draws: &mut Draws) -> Value {
         ("index", json!("Site")),
         ("scope", json!("site")),
     ];
-    let (name, value) = draws.pick(&invalid);
+    let (name, value) = rng.pick(&invalid);
     let mut request = json!({"urls": ["http://invalid.test/"]});
     request[name] = value.clone();
     request

@@ -13,7 +13,7 @@ use holdfast_harness::{
 use holdfast_host::Host;
 use holdfast_node::http::ProblemKind;
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
 };
 use http::Method;
@@ -62,7 +62,7 @@ impl Owner {
 
     pub async fn run(&mut self) -> Checked {
         let world = self.client.world.clone();
-        let mut swarm = Draws::new(world.plan().seed, Domain::Workload, ENTITY + 1);
+        let mut swarm = SeededRng::new(world.plan().seed, Domain::Workload, ENTITY + 1);
         let mut operations = vec![Operation::Start; 4];
         for (operation, weight) in WEIGHTS {
             if swarm.chance(0.8) {
@@ -71,29 +71,28 @@ impl Owner {
         }
 
         let mut steps = world.steps(30..800);
-        while let Some(mut draws) = steps.next().await {
+        while let Some(mut rng) = steps.next().await {
             let live = self.jobs.iter().filter(|job| !job.is_deleted).count();
             let name = format!("site{}", steps.number());
-            match *draws.pick(&operations) {
-                Operation::List => self.list(draws.range(0, 4)).await?,
+            match *rng.pick(&operations) {
+                Operation::List => self.list(rng.range(0, 4)).await?,
                 Operation::Invalid => {
-                    let call =
-                        command(Method::POST, JOBS, &name).json(&invalid_request(&mut draws));
+                    let call = command(Method::POST, JOBS, &name).json(&invalid_request(&mut rng));
                     self.client
                         .send(&call)
                         .await?
                         .expect(Err(ProblemKind::BadRequest))?;
                 }
                 operation if live == 0 || (operation == Operation::Start && live < MAX_JOBS) => {
-                    let site = generate::site(&mut draws, &name);
-                    let job = Job::start(&self.client, &self.web, site, &mut draws).await?;
+                    let site = generate::site(&mut rng, &name);
+                    let job = Job::start(&self.client, &self.web, site, &mut rng).await?;
                     self.jobs.push(job);
                 }
                 operation => {
                     // Prefer recent jobs, which are more often running.
                     let index =
-                        self.jobs.len() - draws.magnitude(1, self.jobs.len() as u64 + 1) as usize;
-                    operate(&mut self.jobs[index], operation, &mut draws).await?;
+                        self.jobs.len() - rng.magnitude(1, self.jobs.len() as u64 + 1) as usize;
+                    operate(&mut self.jobs[index], operation, &mut rng).await?;
                 }
             }
         }
@@ -124,26 +123,26 @@ impl Owner {
     }
 }
 
-async fn operate(job: &mut Job, operation: Operation, draws: &mut Draws) -> Checked {
+async fn operate(job: &mut Job, operation: Operation, rng: &mut SeededRng) -> Checked {
     match operation {
-        _ if job.is_deleted => return job.expect_not_found(draws).await,
+        _ if job.is_deleted => return job.expect_not_found(rng).await,
         Operation::Pause => return job.pause().await,
         Operation::Delete => return job.delete().await,
         _ => {}
     }
 
-    let snapshot = job.inspect(draws.range(0, 8)).await?;
+    let snapshot = job.inspect(rng.range(0, 8)).await?;
     match operation {
-        Operation::ChangeSite if job.revisits => job.change_site(&snapshot, draws),
+        Operation::ChangeSite if job.revisits => job.change_site(&snapshot, rng),
         Operation::ChangeSite if snapshot.is_complete() && !job.is_frozen => {
-            job.change_site(&snapshot, draws);
+            job.change_site(&snapshot, rng);
             job.resume(&snapshot, 0, None).await?;
         }
         Operation::Resume if !job.is_frozen => {
-            let delay = draws.chance(0.15).then_some(Duration::from_millis(100));
-            job.resume(&snapshot, draws.range(0, 3), delay).await?;
+            let delay = rng.chance(0.15).then_some(Duration::from_millis(100));
+            job.resume(&snapshot, rng.range(0, 3), delay).await?;
         }
-        _ if snapshot.is_complete() => job.check_sitemap(&snapshot, draws).await?,
+        _ if snapshot.is_complete() => job.check_sitemap(&snapshot, rng).await?,
         _ => {}
     }
     Ok(())

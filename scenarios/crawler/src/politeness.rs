@@ -17,7 +17,7 @@ pub(super) struct Request {
     pub url: String,
     pub client: IpAddr,
     pub at: Duration,
-    pub answered_at: Duration,
+    pub responded_at: Duration,
     pub is_robots: bool,
     /// The job's delay without the host's crawl delay, and with it.
     pub own_delay: Duration,
@@ -58,7 +58,7 @@ impl HostLog {
             };
             // A node that fails does not wait for its response.
             let since = if is_calm(last.at) {
-                last.answered_at
+                last.responded_at
             } else {
                 last.at
             };
@@ -93,14 +93,14 @@ impl HostLog {
                 .header("retry-after")
                 .and_then(|seconds| seconds.parse().ok());
             self.backoff = Some((
-                request.answered_at,
+                request.responded_at,
                 retry_after.map_or(MIN_BACKOFF, Duration::from_secs),
             ));
         }
 
         self.pending
             .retain(|time| *time > request.at && is_calm(*time));
-        self.pending.push(request.answered_at);
+        self.pending.push(request.responded_at);
         require(self.pending.len() <= MAX_CONCURRENT, "polite-gap", || {
             format!(
                 "{url}: expected at most {MAX_CONCURRENT} concurrent requests, got {}",

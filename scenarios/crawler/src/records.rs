@@ -206,11 +206,11 @@ fn check_budgets(crawl: &Crawl, snapshot: &Snapshot) -> Checked {
         *by_host.entry(split(url).0).or_default() += u64::from(is_counted);
     }
     let total: u64 = by_host.values().sum();
-    let most = by_host.values().copied().max().unwrap_or(0);
+    let max = by_host.values().copied().max().unwrap_or(0);
     let start = &snapshot.job["url"];
     for (name, limit, used) in [
         ("pages", options.max_pages, total),
-        ("pages per host", options.max_pages_per_host, most),
+        ("pages per host", options.max_pages_per_host, max),
     ] {
         require(limit.is_none_or(|limit| used <= limit), "bounded", || {
             format!(
@@ -238,7 +238,7 @@ fn check_budgets(crawl: &Crawl, snapshot: &Snapshot) -> Checked {
                 .keys()
                 .filter(|url| crawl.site.page(url).is_none_or(|page| page.edition == 0));
             let mut links = unchanged.flat_map(|url| &crawl.prediction.visits[url].leads_to);
-            options.max_pages_per_host == Some(most)
+            options.max_pages_per_host == Some(max)
                 && links.all(|url| snapshot.pages.contains_key(url) || is_host_full(url))
         }
     };

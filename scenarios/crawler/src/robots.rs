@@ -1,6 +1,6 @@
 //! The robots.txt of a simulated host, and what it means according to RFC 9309.
 
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use std::{fmt::Write, time::Duration};
 
 /// The crawler's product token.
@@ -65,7 +65,7 @@ impl Robots {
     }
 
     /// Generates a file whose crawl delay, if it has one, is among `delays_ms`.
-    pub fn draw(draws: &mut Draws, delays_ms: &[u64]) -> Robots {
+    pub fn draw(rng: &mut SeededRng, delays_ms: &[u64]) -> Robots {
         let mut robots = Robots::with_status(200);
         let audiences: [(&[&str], f64); 4] = [
             (&["*"], 0.8),
@@ -76,14 +76,14 @@ impl Robots {
         for (index, (agents, share)) in audiences.into_iter().enumerate() {
             // A group needs a rule, or its agents would join the next group.
             let mut rules = vec![(false, if index == 3 { "/" } else { "" })];
-            for _ in 0..draws.range(0, 4) {
-                rules.extend(*draws.pick(&RULES));
+            for _ in 0..rng.range(0, 4) {
+                rules.extend(*rng.pick(&RULES));
             }
-            draws.shuffle(&mut rules);
+            rng.shuffle(&mut rules);
             // The meaning of several delays for one crawler is unspecified.
-            let has_delay = index != 2 && draws.chance(0.4);
-            let delay = has_delay.then(|| Duration::from_millis(*draws.pick(delays_ms)));
-            if draws.chance(share) {
+            let has_delay = index != 2 && rng.chance(0.4);
+            let delay = has_delay.then(|| Duration::from_millis(*rng.pick(delays_ms)));
+            if rng.chance(share) {
                 robots.groups.push(Group {
                     agents,
                     rules,
@@ -92,10 +92,10 @@ impl Robots {
             }
         }
 
-        draws.shuffle(&mut robots.groups);
-        robots.line_end = *draws.pick(&["\n", "\r\n", "\r", " # a comment\n"]);
-        robots.redirects = *draws.pick(&[0, 0, 0, 0, 0, 0, 1, 5]);
-        robots.is_flaky = draws.chance(0.1);
+        rng.shuffle(&mut robots.groups);
+        robots.line_end = *rng.pick(&["\n", "\r\n", "\r", " # a comment\n"]);
+        robots.redirects = *rng.pick(&[0, 0, 0, 0, 0, 0, 1, 5]);
+        robots.is_flaky = rng.chance(0.1);
         robots
     }
 

@@ -162,7 +162,7 @@ impl Web {
             })?;
             robots_reply(&crawl.site.hosts[host], path, earlier)
         } else {
-            crawl.check_wanted(url)?;
+            crawl.check_expected(url)?;
             match crawl.outage {
                 Some(status) => Reply::empty(status),
                 None => crawl.reply(url, headers, earlier),
@@ -179,7 +179,7 @@ impl Web {
             url: url.to_owned(),
             client,
             at: now,
-            answered_at: now + crawl.site.latency,
+            responded_at: now + crawl.site.latency,
             is_robots,
             own_delay: options.own_delay(),
             delay: options.delay_for(crawl.site.hosts[host].crawl_delay()),
@@ -211,7 +211,7 @@ impl Crawl {
         })
     }
 
-    fn check_wanted(&self, url: &str) -> Checked {
+    fn check_expected(&self, url: &str) -> Checked {
         let Some(visit) = self.prediction.visits.get(url) else {
             let property = if url.contains("/calendar/") {
                 "bounded"

@@ -7,7 +7,7 @@ use holdfast_node::{
 };
 use holdfast_peers::{LocalNode, Settings};
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
     plan::{FaultKind, FaultPlan, Menu, Recipe},
 };
@@ -25,7 +25,7 @@ pub(super) const CLIENT_PORT: u16 = 7480;
 /// The peer port of a member with a fixed address. A member that moves cycles through consecutive ports.
 const PEER_PORT: u16 = 7481;
 /// The number of ports that a moving member cycles through.
-const PLACES: u32 = 4;
+const PORTS: u32 = 4;
 /// The DHT port of all machines.
 pub(super) const DHT_PORT: u16 = 6881;
 /// A member's data directory.
@@ -60,7 +60,7 @@ const CONTENT: u64 = 1 << 32;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Kind {
     /// Whether it is configured with the member addresses instead of discovering them.
-    pub is_told: bool,
+    pub has_static_peers: bool,
     /// Whether it has the cluster's secret key.
     pub writes: bool,
     /// Whether its peer address changes on each start.
@@ -84,7 +84,7 @@ pub(super) struct Chosen {
     pub limits: StoreLimits,
     /// The lengths of all blobs, before duplicates are extended. The second exceeds the size limit.
     pub lengths: Vec<u64>,
-    piece_bytes: u64,
+    chunk_bytes: u64,
     /// The mean interval between a client's requests.
     pub pause: Duration,
     /// Dishonest providers that claim to have blobs.
@@ -94,7 +94,7 @@ pub(super) struct Chosen {
     /// Whether a node close to the item serves member lists not signed by the cluster's key.
     pub forges: bool,
     /// The probability that a blob is corrupted while its node is down.
-    pub damage: f64,
+    pub corruption_rate: f64,
     /// Whether additional power cuts are injected during blob uploads.
     pub cuts_puts: bool,
     /// Whether all members stay down long enough for their DHT records to expire.
@@ -104,7 +104,7 @@ pub(super) struct Chosen {
 /// Returns the fault plan for a seed.
 pub(super) fn plan(seed: u64) -> FaultPlan {
     let mut plan = FaultPlan::draw(seed, &menu());
-    let mut shape = Draws::new(seed, Domain::Scenario, SHAPE);
+    let mut shape = SeededRng::new(seed, Domain::Scenario, SHAPE);
     // The recipes assume sub-second elections; here elections take many seconds.
     let slowness = shape.magnitude(2, 12);
     plan.horizon_ns *= slowness;
@@ -134,65 +134,65 @@ fn menu() -> Menu {
 
 /// Generates the remaining parameters.
 pub(super) fn choose(plan: &FaultPlan) -> Chosen {
-    let mut draws = Draws::new(plan.seed, Domain::Scenario, MEMBERS);
-    let count = if plan.nodes > 10 && draws.chance(0.5) {
+    let mut rng = SeededRng::new(plan.seed, Domain::Scenario, MEMBERS);
+    let count = if plan.nodes > 10 && rng.chance(0.5) {
         5
     } else {
         3
     };
-    let mover = if draws.chance(0.7) { 0.6 } else { 0.0 };
+    let mover = if rng.chance(0.7) { 0.6 } else { 0.0 };
     let members = (0..count)
         .map(|member| {
-            let is_told = member <= count / 2;
-            let (writes, moves) = (draws.chance(0.7), draws.chance(mover));
+            let has_static_peers = member <= count / 2;
+            let (writes, moves) = (rng.chance(0.7), rng.chance(mover));
             let writes = member == 0 || moves || writes;
             Kind {
-                is_told,
+                has_static_peers,
                 writes,
                 moves,
             }
         })
         .collect();
-    let blob_bytes = (16 << 10) * draws.magnitude(1, 90) + draws.range(0, 2);
+    let blob_bytes = (16 << 10) * rng.magnitude(1, 90) + rng.range(0, 2);
     let lengths = (0..BLOBS)
         .map(|blob| match blob {
             0 => blob_bytes,
             1 => blob_bytes + 1,
-            2 => draws.range(0, 3),
+            2 => rng.range(0, 3),
             // The node's chunk size, plus or minus at most one byte.
-            3 => ((256 << 10) + draws.range(0, 3) - 1).min(blob_bytes),
-            _ => draws.magnitude(1, blob_bytes),
+            3 => ((256 << 10) + rng.range(0, 3) - 1).min(blob_bytes),
+            _ => rng.magnitude(1, blob_bytes),
         })
         .collect();
     let horizon = Duration::from_nanos(plan.horizon_ns);
-    let has_outsiders = draws.chance(0.6);
+    let has_outsiders = rng.chance(0.6);
     Chosen {
         members,
-        interval: Duration::from_nanos(draws.magnitude(20 * SECOND, 8 * MINUTE)),
-        late: match draws.chance(0.4) {
-            true => Duration::from_nanos(draws.magnitude(SECOND, plan.horizon_ns / 3)),
+        interval: Duration::from_nanos(rng.magnitude(20 * SECOND, 8 * MINUTE)),
+        late: match rng.chance(0.4) {
+            true => Duration::from_nanos(rng.magnitude(SECOND, plan.horizon_ns / 3)),
             false => Duration::ZERO,
         },
-        discovery_timeout: Duration::from_nanos(draws.magnitude(20 * SECOND, 10 * MINUTE)),
-        election_timeout: Duration::from_nanos(draws.magnitude(4 * SECOND, 20 * SECOND)),
-        save_interval: Duration::from_nanos(draws.magnitude(2 * SECOND, 300 * SECOND)),
+        discovery_timeout: Duration::from_nanos(rng.magnitude(20 * SECOND, 10 * MINUTE)),
+        election_timeout: Duration::from_nanos(rng.magnitude(4 * SECOND, 20 * SECOND)),
+        save_interval: Duration::from_nanos(rng.magnitude(2 * SECOND, 300 * SECOND)),
         limits: StoreLimits {
             blob_bytes,
-            store_bytes: blob_bytes * draws.range(2, 7) + draws.range(0, 1_000),
-            blobs: draws.range(4, 14) as usize,
+            store_bytes: blob_bytes * rng.range(2, 7) + rng.range(0, 1_000),
+            blobs: rng.range(4, 14) as usize,
         },
         lengths,
-        piece_bytes: draws.magnitude(4 << 10, 256 << 10),
+        chunk_bytes: rng.magnitude(4 << 10, 256 << 10),
         pause: (horizon / 60).max(Duration::from_secs(1)),
         dishonest_providers: match has_outsiders {
-            true => draws.range(1, 3) as u32,
+            true => rng.range(1, 3) as u32,
             false => 0,
         },
-        replays: draws.chance(0.5),
-        forges: draws.chance(0.4),
-        damage: if draws.chance(0.5) { 0.4 } else { 0.0 },
-        cuts_puts: draws.chance(0.5),
-        is_forgotten: draws.chance(0.2),
+        replays: rng.chance(0.5),
+        forges: rng.chance(0.4),
+        corruption_rate: if rng.chance(0.5) { 0.4 } else { 0.0 },
+        cuts_puts: rng.chance(0.5),
+        is_forgotten: rng.chance(0.2),
     }
 }
 
@@ -223,11 +223,11 @@ impl Chosen {
 
     /// Generates the content of a blob.
     pub(super) fn content(&self, seed: u64, blob: usize) -> Vec<u8> {
-        let mut draws = Draws::new(seed, Domain::Scenario, CONTENT + blob as u64);
+        let mut rng = SeededRng::new(seed, Domain::Scenario, CONTENT + blob as u64);
         let length = self.lengths[blob] as usize;
         let mut bytes = Vec::with_capacity(length + 8);
         while bytes.len() < length {
-            bytes.extend_from_slice(&draws.bits().to_be_bytes());
+            bytes.extend_from_slice(&rng.bits().to_be_bytes());
         }
         bytes.truncate(length);
         bytes
@@ -240,11 +240,11 @@ impl Chosen {
 
     /// Returns a member's peer address for the given start, counted from 1.
     pub(super) fn peer_address(&self, member: u32, start: u32) -> SocketAddr {
-        let place = match self.members[member as usize].moves {
-            true => (start.max(1) - 1) % PLACES,
+        let slot = match self.members[member as usize].moves {
+            true => (start.max(1) - 1) % PORTS,
             false => 0,
         };
-        SocketAddr::new(World::ip(member), PEER_PORT + place as u16)
+        SocketAddr::new(World::ip(member), PEER_PORT + slot as u16)
     }
 
     /// Returns a member's client address.
@@ -253,7 +253,7 @@ impl Chosen {
     }
 
     /// Returns a member's peer address as given in the static configuration.
-    pub(super) fn told_address(member: u32) -> String {
+    pub(super) fn static_address(member: u32) -> String {
         format!("{}:{PEER_PORT}", super::name(member))
     }
 
@@ -274,9 +274,9 @@ impl Chosen {
         config.node.listen = Chosen::client_address(member);
         config.node.peer_listen = self.peer_address(member, start);
         config.node.insecure = true;
-        if kind.is_told {
+        if kind.has_static_peers {
             config.cluster.peers = (0..self.count())
-                .map(|peer| (u64::from(peer) + 1, Chosen::told_address(peer)))
+                .map(|peer| (u64::from(peer) + 1, Chosen::static_address(peer)))
                 .collect();
         }
         config.raft.election_timeout = self.election_timeout;
@@ -299,15 +299,15 @@ impl Chosen {
         config
     }
 
-    /// Returns the DHT settings of a non-member. `is_kept` selects whether its routing table is persisted.
-    pub(super) fn dht(&self, machine: u32, is_kept: bool) -> Settings {
+    /// Returns the DHT settings of a non-member. `is_persistent` selects whether its routing table is persisted.
+    pub(super) fn dht(&self, machine: u32, is_persistent: bool) -> Settings {
         Settings {
             nodes: vec![LocalNode {
                 v4: Some(dht_address(machine)),
                 ..LocalNode::default()
             }],
             bootstrap: self.bootstrap(),
-            directory: is_kept.then(|| TABLES.into()),
+            directory: is_persistent.then(|| TABLES.into()),
             save_interval: self.save_interval,
             ..Settings::default()
         }
@@ -321,7 +321,7 @@ impl Chosen {
     ) -> FetchSettings {
         FetchSettings {
             blob_bytes: self.limits.blob_bytes,
-            piece_bytes: self.piece_bytes,
+            piece_bytes: self.chunk_bytes,
             patience: timeout,
             mutant,
             ..FetchSettings::default()
@@ -358,7 +358,7 @@ impl Blob {
         for blob in 0..BLOBS {
             let mut content = chosen.content(plan.seed, blob);
             // Short blobs may be identical, which would give one blob two indexes.
-            while blobs.iter().any(|one| one.content == content) {
+            while blobs.iter().any(|entry| entry.content == content) {
                 content.push(blob as u8);
             }
             blobs.push(Blob {

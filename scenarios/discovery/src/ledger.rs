@@ -23,7 +23,7 @@ struct Holding {
 /// The expected state of all blobs, derived from the responses to clients.
 #[derive(Debug, Default)]
 pub(super) struct Ledger {
-    held: BTreeMap<(u32, usize), Holding>,
+    holdings: BTreeMap<(u32, usize), Holding>,
 }
 
 /// An in-flight put or read, with the known state at its start.
@@ -37,81 +37,89 @@ pub(super) struct Begun {
 }
 
 impl Ledger {
-    fn held(&mut self, member: u32, blob: usize) -> &mut Holding {
-        self.held.entry((member, blob)).or_default()
+    fn holding(&mut self, member: u32, blob: usize) -> &mut Holding {
+        self.holdings.entry((member, blob)).or_default()
     }
 
     /// Records the start of a read.
     pub(super) fn looks(&mut self, member: u32, blob: usize) -> Begun {
-        let held = self.held(member, blob);
+        let holding = self.holding(member, blob);
         Begun {
             member,
             blob,
-            removals: held.begun,
-            is_certain: held.is_certain,
+            removals: holding.begun,
+            is_certain: holding.is_certain,
         }
     }
 
     /// Records the start of a put.
     pub(super) fn puts(&mut self, member: u32, blob: usize) -> Begun {
-        self.held(member, blob).was_put = true;
+        self.holding(member, blob).was_put = true;
         self.looks(member, blob)
     }
 
     /// Records that a put was acknowledged.
     pub(super) fn stored(&mut self, begun: Begun, now: Duration) {
-        let held = self.held(begun.member, begun.blob);
-        let is_disputed = held.removals > 0 || held.begun != begun.removals || now < held.lingering;
-        held.is_certain |= !is_disputed;
+        let holding = self.holding(begun.member, begun.blob);
+        let is_disputed =
+            holding.removals > 0 || holding.begun != begun.removals || now < holding.lingering;
+        holding.is_certain |= !is_disputed;
     }
 
     /// Whether the blob must have existed continuously since the read started.
     pub(super) fn must_be_there(&mut self, begun: Begun) -> bool {
-        let held = self.held(begun.member, begun.blob);
-        begun.is_certain && held.is_certain && held.begun == begun.removals
+        let holding = self.holding(begun.member, begun.blob);
+        begun.is_certain && holding.is_certain && holding.begun == begun.removals
     }
 
     /// Records the start of a delete.
     pub(super) fn removes(&mut self, member: u32, blob: usize) {
-        let held = self.held(member, blob);
-        held.is_certain = false;
-        held.removals += 1;
-        held.begun += 1;
+        let holding = self.holding(member, blob);
+        holding.is_certain = false;
+        holding.removals += 1;
+        holding.begun += 1;
     }
 
     /// Records that a delete completed or was abandoned.
-    pub(super) fn removed(&mut self, member: u32, blob: usize, is_answered: bool, now: Duration) {
-        let held = self.held(member, blob);
-        held.removals -= 1;
-        if !is_answered {
-            held.lingering = now + LINGERS;
+    pub(super) fn removed(
+        &mut self,
+        member: u32,
+        blob: usize,
+        is_acknowledged: bool,
+        now: Duration,
+    ) {
+        let holding = self.holding(member, blob);
+        holding.removals -= 1;
+        if !is_acknowledged {
+            holding.lingering = now + LINGERS;
         }
     }
 
     /// Records that a blob was corrupted on disk. It stops being served at an unknown time, when the corruption is
     /// detected.
-    pub(super) fn damaged(&mut self, member: u32, blob: usize) {
-        let held = self.held(member, blob);
-        held.is_certain = false;
-        held.begun += 1;
+    pub(super) fn corrupted(&mut self, member: u32, blob: usize) {
+        let holding = self.holding(member, blob);
+        holding.is_certain = false;
+        holding.begun += 1;
     }
 
     /// Whether the member must have the blob.
     pub(super) fn is_certain(&self, member: u32, blob: usize) -> bool {
-        let held = self.held.get(&(member, blob));
-        held.is_some_and(|held| held.is_certain)
+        let holding = self.holdings.get(&(member, blob));
+        holding.is_some_and(|holding| holding.is_certain)
     }
 
     /// Whether the member may have the blob.
     pub(super) fn was_put(&self, member: u32, blob: usize) -> bool {
-        let held = self.held.get(&(member, blob));
-        held.is_some_and(|held| held.was_put)
+        let holding = self.holdings.get(&(member, blob));
+        holding.is_some_and(|holding| holding.was_put)
     }
 
     /// Returns the members that must have a blob.
     pub(super) fn holders(&self, blob: usize) -> Vec<u32> {
-        let held = self.held.iter();
-        held.filter(|((_, of), held)| *of == blob && held.is_certain)
+        let holding = self.holdings.iter();
+        holding
+            .filter(|((_, of), holding)| *of == blob && holding.is_certain)
             .map(|((member, _), _)| *member)
             .collect()
     }
@@ -129,13 +137,13 @@ mod tests {
         assert!(!ledger.is_certain(1, 2));
         ledger.stored(put, at(1));
         assert!(ledger.is_certain(1, 2) && !ledger.is_certain(0, 2));
-        let look = ledger.looks(1, 2);
-        assert!(ledger.must_be_there(look));
+        let read = ledger.looks(1, 2);
+        assert!(ledger.must_be_there(read));
         // A put that overlaps with a removal decides nothing.
         let put = ledger.puts(1, 2);
         ledger.removes(1, 2);
         ledger.stored(put, at(2));
-        assert!(!ledger.must_be_there(look) && !ledger.is_certain(1, 2));
+        assert!(!ledger.must_be_there(read) && !ledger.is_certain(1, 2));
         ledger.removed(1, 2, true, at(3));
         let put = ledger.puts(1, 2);
         ledger.stored(put, at(4));
@@ -149,7 +157,7 @@ mod tests {
         let put = ledger.puts(1, 2);
         ledger.stored(put, at(5) + LINGERS);
         assert!(ledger.is_certain(1, 2));
-        ledger.damaged(1, 2);
+        ledger.corrupted(1, 2);
         assert!(!ledger.is_certain(1, 2) && ledger.was_put(1, 2));
     }
 }

@@ -7,17 +7,17 @@
 //! lists, and serve lists not signed by the cluster's key.
 //!
 //! [`choose`] derives the parameters from the seed, [`stage`] holds the shared state, and [`ledger`] tracks which blobs
-//! a member must have. [`judge`] runs the final checks.
+//! a member must have. [`check`] runs the final checks.
 
+mod check;
 mod choose;
-mod judge;
 mod ledger;
 mod member;
 mod neighbour;
-mod outsiders;
-mod people;
 mod planted_bugs;
 mod stage;
+mod untrusted_peers;
+mod workload;
 
 #[doc(hidden)]
 pub use planted_bugs::BUGS;
@@ -73,14 +73,14 @@ pub const MARKS: &[&str] = &[
 ];
 
 /// The number of clients that store and read blobs.
-const PEOPLE: u32 = 3;
+const CLIENTS: u32 = 3;
 
 static FULL: FullLane = FullLane {
     name: NAME,
     default_seeds: DEFAULT_SEEDS,
     marks: MARKS,
     // The users, up to two dishonest providers, the forger, the operator and the checker.
-    clients: PEOPLE + 5,
+    clients: CLIENTS + 5,
     faults: choose::plan,
     events: EventMenu::MACHINES,
     max_clock_error_ns: None,
@@ -163,38 +163,40 @@ async fn simulate(stage: Stage, mutants: Mutants) -> u64 {
         let stage = stage.clone();
         drop(
             world.client(&format!("stranger-{}", number + 1), move |host| {
-                outsiders::lie(stage, host, number, machine)
+                untrusted_peers::lie(stage, host, number, machine)
             }),
         );
         machine += 1;
     }
     if stage.chosen.forges {
         let stage = stage.clone();
-        drop(world.client("forger", move |host| outsiders::forge(stage, host, machine)));
+        drop(world.client("forger", move |host| {
+            untrusted_peers::forge(stage, host, machine)
+        }));
     }
-    let asked: Vec<_> = (0..PEOPLE)
+    let clients: Vec<_> = (0..CLIENTS)
         .map(|number| {
             let stage = stage.clone();
             world.client(&format!("person-{}", number + 1), move |host| {
-                people::ask(stage, host, number)
+                workload::run_client(stage, host, number)
             })
         })
         .collect();
     let operator = {
         let (stage, stops) = (stage.clone(), stops.clone());
-        world.client("operator", move |_| people::operate(stage, stops))
+        world.client("operator", move |_| workload::operate(stage, stops))
     };
     corruption::inject_all(&world, &stage).await;
     let mut operations = 0;
-    for person in asked {
-        operations += person.await.unwrap_or(0);
+    for client in clients {
+        operations += client.await.unwrap_or(0);
     }
     operator.await;
     world
         .sleep_until(world.horizon() + stage.chosen.settling())
         .await;
-    let judge = world.client("judge", move |host| {
-        judge::judge(stage, host, PEOPLE, mutants.blobs)
+    let checker = world.client("judge", move |host| {
+        check::check(stage, host, CLIENTS, mutants.blobs)
     });
-    operations + judge.await.unwrap_or(0)
+    operations + checker.await.unwrap_or(0)
 }

@@ -5,7 +5,7 @@ use super::{
     stage::{MemberHandle, NodeHandle, Stage},
 };
 use holdfast_blobs::MAX_DRAFTS;
-use holdfast_harness::cluster::Life;
+use holdfast_harness::cluster::Lifecycle;
 use holdfast_host::{Disk, Host, OpenMode, write_all_at};
 use holdfast_node::{
     NodeError, TestHooks,
@@ -19,7 +19,7 @@ use std::{collections::BTreeSet, io, path::Path, sync::Arc, time::Duration};
 use tokio::sync::Notify;
 
 /// The interval between checks of a member.
-const LOOK: Duration = Duration::from_secs(3);
+const INSPECT_INTERVAL: Duration = Duration::from_secs(3);
 /// The time allowed for in-flight requests to finish during shutdown.
 const DRAIN: Duration = Duration::from_secs(2);
 
@@ -33,8 +33,8 @@ pub(super) async fn live(
 ) {
     let world = &stage.world;
     let start = stage.process_began(node);
-    stage.damage(node, start);
-    let life = Life::begin(world, node);
+    stage.corrupt(node, start);
+    let lifecycle = Lifecycle::begin(world, node);
     if host.blocking(write_key).await.is_err() {
         // The disk has failed; a supervisor restarts the process.
         return;
@@ -42,28 +42,28 @@ pub(super) async fn live(
     let chosen = stage.chosen.clone();
     stage.is_at(node, chosen.peer_address(node, start).to_string());
     let kind = chosen.members[node as usize];
-    if start == 1 && kind.is_told {
+    if start == 1 && kind.has_static_peers {
         host.sleep(chosen.late).await;
     }
-    let drafts = Taken::by(&stage, node).drafts;
+    let drafts = DiskUsage::by(&stage, node).drafts;
     let config = holdfast_node_harness::for_runtime(&chosen.config(node, start));
     let started = Node::launch(host.clone(), config, hooks.for_runtime()).await;
     let started = match started.map_err(NodeError::from) {
         Ok(started) => started,
         Err(NodeError::Discovery(error))
-            if !kind.is_told && matches!(*error, DiscoveryError::NotFound { .. }) =>
+            if !kind.has_static_peers && matches!(*error, DiscoveryError::NotFound { .. }) =>
         {
             world.mark("looked-in-vain");
             return;
         }
-        Err(error) => return life.cannot_start(&error),
+        Err(error) => return lifecycle.cannot_start(&error),
     };
-    let left = Taken::by(&stage, node).drafts;
+    let left = DiskUsage::by(&stage, node).drafts;
     if let Some(left) = drafts.intersection(&left).next() {
         let message = format!("orphaned temporary file {left} remains after a restart");
         world.fail("drafts-left", message, Some(node));
     }
-    if !kind.is_told {
+    if !kind.has_static_peers {
         world.mark("members-found-by-key");
     }
     if kind.moves && start > 1 {
@@ -87,45 +87,45 @@ pub(super) async fn live(
         dht: dht.clone(),
         member: Some(member.clone()),
     });
-    let told = loop {
+    let reason = loop {
         inspect(&stage, node, &member);
-        let ended = life.last(&started, &stops[node as usize]);
-        match first(ended, host.sleep(LOOK)).await {
-            First::One(told) => break told,
+        let ended = lifecycle.last(&started, &stops[node as usize]);
+        match first(ended, host.sleep(INSPECT_INTERVAL)).await {
+            First::One(reason) => break reason,
             First::Other(()) => {}
         }
     };
     stage.remove_handle(node);
-    life.end(started, told, DRAIN).await;
+    lifecycle.end(started, reason, DRAIN).await;
 }
 
 /// Durably writes the secret key, as if the operator had installed it before the first start.
 fn write_key(disk: &mut dyn Disk) -> io::Result<()> {
     let path = Path::new(KEY_FILE);
-    let folder = path.parent().expect("it lies in a folder");
-    disk.create_dir(folder)?;
+    let directory = path.parent().expect("it lies in a folder");
+    disk.create_dir(directory)?;
     let file = disk.open(path, OpenMode::Create)?;
     let text = seed_digits(&CLUSTER_SEED);
     let written = write_all_at(disk, file, 0, text.as_bytes()).and_then(|()| disk.sync(file));
     disk.close(file);
     written?;
-    disk.sync_dir(folder)
+    disk.sync_dir(directory)
 }
 
 /// Checks the invariants that must always hold.
 fn inspect(stage: &Stage, node: u32, member: &MemberHandle) {
     stage.check_known(node, &member.discovery.state());
-    let taken = Taken::by(stage, node);
+    let usage = DiskUsage::by(stage, node);
     let limits = stage.chosen.limits;
     let fail = |message: String| stage.world.fail("blob-quota", message, Some(node));
-    if taken.bytes > limits.store_bytes {
-        let most = limits.store_bytes;
+    if usage.bytes > limits.store_bytes {
+        let limit = limits.store_bytes;
         fail(format!(
-            "blobs use {} bytes, exceeding the limit of {most}",
-            taken.bytes
+            "blobs use {} bytes, exceeding the limit of {limit}",
+            usage.bytes
         ));
     }
-    let (blobs, drafts) = (taken.blobs, taken.drafts.len());
+    let (blobs, drafts) = (usage.blobs, usage.drafts.len());
     if blobs > limits.blobs || drafts > MAX_DRAFTS {
         fail(format!(
             "too many files on disk: {blobs} blobs and {drafts} temporary files"
@@ -135,7 +135,7 @@ fn inspect(stage: &Stage, node: u32, member: &MemberHandle) {
 
 /// The disk usage of a member's blobs.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Taken {
+pub(super) struct DiskUsage {
     /// The number of blob files.
     pub blobs: usize,
     /// The temporary files of incomplete uploads.
@@ -144,23 +144,23 @@ pub(super) struct Taken {
     pub bytes: u64,
 }
 
-impl Taken {
+impl DiskUsage {
     /// Measures the current usage.
-    pub(super) fn by(stage: &Stage, node: u32) -> Taken {
+    pub(super) fn by(stage: &Stage, node: u32) -> DiskUsage {
         let directory = blobs_directory().display().to_string();
         let files = stage.world.disk(node, |disk| disk.files());
-        let mut taken = Taken::default();
+        let mut usage = DiskUsage::default();
         for (path, length) in files {
             let name = path.trim_start_matches('/');
             let Some(name) = name.strip_prefix(directory.trim_start_matches('/')) else {
                 continue;
             };
-            taken.bytes += length;
+            usage.bytes += length;
             match name.starts_with("/draft-") {
-                true => drop(taken.drafts.insert(name.to_owned())),
-                false => taken.blobs += 1,
+                true => drop(usage.drafts.insert(name.to_owned())),
+                false => usage.blobs += 1,
             }
         }
-        taken
+        usage
     }
 }

@@ -10,7 +10,7 @@ use holdfast_host::{Host, read_file};
 use holdfast_http::{Client, ClientConfig, tls::Roots};
 use holdfast_node::race::{First, first};
 use holdfast_peers::{Dht, DhtHandle};
-use holdfast_sim::draw::{Domain, Draws};
+use holdfast_sim::draw::{Domain, SeededRng};
 use std::{
     io,
     net::SocketAddr,
@@ -51,7 +51,7 @@ pub(super) async fn live(
     });
     let entity = NEIGHBOUR + (u64::from(node) << 34) + u64::from(start);
     let downloader = Downloader {
-        draws: Draws::new(world.plan().seed, Domain::Workload, entity),
+        rng: SeededRng::new(world.plan().seed, Domain::Workload, entity),
         client: client(&host),
         stage: stage.clone(),
         host,
@@ -81,7 +81,7 @@ pub(super) fn client(host: &Host) -> Client {
 }
 
 /// Records the marks for the result of a fetch.
-pub(super) fn tell_fetched(stage: &Stage, fetched: &Result<Fetched, FetchError>) {
+pub(super) fn mark_fetched(stage: &Stage, fetched: &Result<Fetched, FetchError>) {
     let world = &stage.world;
     let failed = match fetched {
         Ok(fetched) => {
@@ -109,7 +109,7 @@ struct Downloader {
     node: u32,
     dht: DhtHandle,
     client: Client,
-    draws: Draws,
+    rng: SeededRng,
     mutant: Option<holdfast_blobs::Mutant>,
 }
 
@@ -131,7 +131,7 @@ impl Downloader {
         }
         let pause = self.stage.chosen.pause.as_nanos() as u64 * 2;
         loop {
-            let pause = Duration::from_nanos(self.draws.exponential(pause));
+            let pause = Duration::from_nanos(self.rng.exponential(pause));
             self.host.sleep(pause).await;
             if self.stage.world.now() >= self.stage.world.horizon() {
                 // The checker covers the time after the last fault.
@@ -143,22 +143,22 @@ impl Downloader {
 
     /// Checks that each file named after a blob has that blob's content, even after a power cut.
     async fn check_downloads(&self) -> io::Result<()> {
-        let most = self.stage.chosen.limits.blob_bytes;
-        let wrong = self.host.blocking(move |disk| {
-            let folder = Path::new(DOWNLOADS);
-            disk.create_dir(folder)?;
-            for name in disk.list(folder)? {
+        let max_bytes = self.stage.chosen.limits.blob_bytes;
+        let problem = self.host.blocking(move |disk| {
+            let directory = Path::new(DOWNLOADS);
+            disk.create_dir(directory)?;
+            for name in disk.list(directory)? {
                 let Ok(id) = name.parse::<BlobId>() else {
                     continue;
                 };
-                let bytes = read_file(disk, &folder.join(&name), most)?;
+                let bytes = read_file(disk, &directory.join(&name), max_bytes)?;
                 if BlobId::of(&bytes) != id {
                     return Ok(Some((id, bytes.len())));
                 }
             }
             Ok::<_, io::Error>(None)
         });
-        if let Some((id, bytes)) = wrong.await? {
+        if let Some((id, bytes)) = problem.await? {
             let message = format!("after a restart, {id} has the wrong content ({bytes} bytes)");
             self.fail("fetched-bytes", message);
         }
@@ -166,19 +166,19 @@ impl Downloader {
     }
 
     async fn fetch_some(&mut self) {
-        let blob = self.draws.range(0, self.stage.blobs.len() as u64) as usize;
+        let blob = self.rng.range(0, self.stage.blobs.len() as u64) as usize;
         let id = self.stage.blobs[blob].id;
         let Ok(found) = self.dht.get_peers(0, id.key()).await else {
             return;
         };
         let mut providers: Vec<SocketAddr> = found.peers;
-        self.draws.shuffle(&mut providers);
+        self.rng.shuffle(&mut providers);
         let target = PathBuf::from(DOWNLOADS).join(id.to_string());
         let settings = self.stage.chosen.fetching(TIMEOUT, self.mutant);
         let errors = self.stage.disk_errors(self.node);
         let (host, client) = (&self.host, &self.client);
         let fetched = fetch(host, client, id, &providers, &target, &settings).await;
-        tell_fetched(&self.stage, &fetched);
+        mark_fetched(&self.stage, &fetched);
         match fetched {
             Ok(_) => self.check_fetched(blob, target).await,
             Err(FetchError::Disk { path, error }) => {
@@ -199,11 +199,11 @@ impl Downloader {
 
     /// Verifies a fetched blob, and sometimes deletes it so that it is fetched again later.
     async fn check_fetched(&mut self, blob: usize, target: PathBuf) {
-        let goes = self.draws.chance(0.6);
-        let most = self.stage.chosen.limits.blob_bytes;
+        let goes = self.rng.chance(0.6);
+        let max_bytes = self.stage.chosen.limits.blob_bytes;
         let errors = self.stage.disk_errors(self.node);
         let read = self.host.blocking(move |disk| {
-            let bytes = read_file(disk, &target, most);
+            let bytes = read_file(disk, &target, max_bytes);
             if goes && bytes.is_ok() {
                 disk.remove(&target)?;
             }

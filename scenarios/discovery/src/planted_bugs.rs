@@ -4,7 +4,7 @@ use holdfast_blobs::Mutant as B;
 use holdfast_harness::{
     Planted,
     Switch::{Blobs, Node},
-    zoo,
+    planted_bugs,
 };
 use holdfast_node::Mutant as N;
 

@@ -16,7 +16,7 @@ use holdfast_peers::{DhtHandle, FoundItem};
 use holdfast_raft::Term;
 use holdfast_replica::Observer;
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
     harness::{self, Onlooker},
 };
@@ -27,7 +27,7 @@ use std::{
 };
 
 /// Entities of [`Domain::Scenario`].
-const DAMAGE: u64 = 1 << 33;
+const CORRUPTION: u64 = 1 << 33;
 
 /// The shared state of a run. Clones refer to the same state.
 #[derive(Clone)]
@@ -99,7 +99,7 @@ impl Stage {
             chosen: Arc::new(chosen),
         };
         for member in 0..stage.chosen.count() {
-            stage.is_at(member, Chosen::told_address(member));
+            stage.is_at(member, Chosen::static_address(member));
         }
         stage
     }
@@ -179,20 +179,20 @@ impl Stage {
     }
 
     /// In some seeds, corrupts a blob on a member's disk while its machine is down.
-    pub(super) fn damage(&self, node: u32, start: u32) {
-        let entity = DAMAGE + (u64::from(node) << 34) + u64::from(start);
-        let mut draws = Draws::new(self.world.plan().seed, Domain::Scenario, entity);
+    pub(super) fn corrupt(&self, node: u32, start: u32) {
+        let entity = CORRUPTION + (u64::from(node) << 34) + u64::from(start);
+        let mut rng = SeededRng::new(self.world.plan().seed, Domain::Scenario, entity);
         let is_over = self.world.now() >= self.world.horizon();
-        if start == 1 || is_over || !draws.chance(self.chosen.damage) {
+        if start == 1 || is_over || !rng.chance(self.chosen.corruption_rate) {
             return;
         }
-        let blob = draws.range(0, self.blobs.len() as u64) as usize;
+        let blob = rng.range(0, self.blobs.len() as u64) as usize;
         let length = self.blobs[blob].content.len() as u64;
         if length == 0 {
             return;
         }
         let path = blobs_directory().join(self.blobs[blob].id.to_string());
-        let (offset, mask) = (draws.range(0, length), draws.range(1, 256) as u8);
+        let (offset, mask) = (rng.range(0, length), rng.range(1, 256) as u8);
         let rotten = self
             .world
             .disk(node, |disk| disk.rot(&path, offset, mask).is_ok());
@@ -221,11 +221,11 @@ impl Stage {
                     format!("list {sequence} is not signed by the cluster's key"),
                 );
             }
-            if let Some(wrong) = self.unknown_member(known.roster()) {
+            if let Some(problem) = self.unknown_member(known.roster()) {
                 let sequence = known.sequence();
                 fail(
                     "list-right",
-                    format!("the node accepted list {sequence}, {wrong}"),
+                    format!("the node accepted list {sequence}, {problem}"),
                 );
             }
         }
@@ -293,8 +293,8 @@ impl Stage {
                 "item {sequence} is not signed by the cluster's key"
             ));
         }
-        if let Some(wrong) = self.unknown_member(signed.roster()) {
-            return fail(format!("item {sequence}, {wrong}"));
+        if let Some(problem) = self.unknown_member(signed.roster()) {
+            return fail(format!("item {sequence}, {problem}"));
         }
         self.seen().lists.insert(sequence, found.clone());
         Some(signed)
@@ -343,7 +343,7 @@ impl LocalFiles for Stage {
 
     fn note_changed(&self, node: u32, path: &Path) {
         if let Some(blob) = stored_blob(path).and_then(|id| self.blob_of(id)) {
-            self.ledger().damaged(node, blob);
+            self.ledger().corrupted(node, blob);
             self.world.mark("blob-rotten");
         } else if is_member_list(path) {
             self.seen().known.remove(&node);

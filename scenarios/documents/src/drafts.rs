@@ -21,8 +21,8 @@ pub(super) async fn write(world: World, host: Host) -> Drafts {
     let mut drafts = Drafts::default();
     let mut has_generations = false;
     let mut steps = world.steps(100..1_500);
-    while let Some(mut draws) = steps.next().await {
-        let node = draws.range(0, world.plan().nodes.into()) as u32;
+    while let Some(mut rng) = steps.next().await {
+        let node = rng.range(0, world.plan().nodes.into()) as u32;
         let document = format!("draft-{}", steps.number() / STEPS_PER_DOCUMENT);
         let send = |method, target: String, change: Option<Value>| {
             let (host, body) = (&host, change.map(|change| json!({"changes": [change]})));
@@ -33,7 +33,7 @@ pub(super) async fn write(world: World, host: Host) -> Drafts {
             }
         };
 
-        if draws.chance(0.3) {
+        if rng.chance(0.3) {
             // The guarantee needs data version 29 on all members, as this request does.
             let revoke = format!("/v1/document-tokens/{document}");
             has_generations = has_generations || send(Method::DELETE, revoke, None).await;

@@ -12,7 +12,7 @@ use futures_util::{
 };
 use holdfast_api::ProblemKind;
 use holdfast_client::{Call, Client, ClientConfig, Effect};
-use holdfast_crdt::{Document, Malformed, Place, Reader, StateVector, put_buffer, put_number};
+use holdfast_crdt::{Document, Malformed, Reader, StateVector, TypeRef, put_buffer, put_number};
 use holdfast_documents::DocumentsSection;
 use holdfast_documents::{
     Mutant,
@@ -31,7 +31,7 @@ use holdfast_host::{
 };
 use holdfast_runtime::ServiceList;
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
     plan::FaultPlan,
 };
@@ -76,7 +76,7 @@ pub(super) const ATTEMPT: Duration = Duration::from_secs(2);
 const SILENCE: Duration = Duration::from_secs(30);
 pub(super) const NOTES: &str = "notes";
 /// The number of a planted bug in the service. Bugs in the CRDT itself have lower numbers.
-pub(super) const MERGED_NOT_TOLD: u8 = 100;
+pub(super) const MERGED_NOT_BROADCAST: u8 = 100;
 /// The first [`Domain::Workload`] entity of the RNG streams for the editors' connections.
 const CONNECTIONS: u64 = 1 << 36;
 /// The entity of the RNG stream that enables pastes.
@@ -107,7 +107,7 @@ pub(super) static FULL: FullLane = FullLane {
 };
 
 async fn simulate(world: World, run: Run) -> u64 {
-    let mutant = own_bug(&run, &[Mutant::MergedNotTold], |_| MERGED_NOT_TOLD);
+    let mutant = own_bug(&run, &[Mutant::MergedNotTold], |_| MERGED_NOT_BROADCAST);
     let planted = cluster::plant(mutant).with(own_bug(&run, &local::BUGS, local::bug_number));
     cluster::start(&world, planted, |_, config| {
         config.set_services(ServiceList::new(&crate::CATALOG).with(DocumentsSection::default()));
@@ -205,8 +205,8 @@ impl Editor {
     async fn edit(&self, updates: &mpsc::UnboundedSender<Vec<u8>>) {
         let has_pastes = has_pastes(&self.world.plan());
         let mut steps = self.world.steps(20..3_000);
-        while let Some(mut draws) = steps.next().await {
-            let is_paste = draws.chance(PASTING.1) && has_pastes;
+        while let Some(mut rng) = steps.next().await {
+            let is_paste = rng.chance(PASTING.1) && has_pastes;
             let mut replica = self.replica();
             let length = replica.document.length(&"text".into());
             let (at, deleted, inserted) = if is_paste {
@@ -215,13 +215,13 @@ impl Editor {
                 (
                     0,
                     length,
-                    "x".repeat(draws.range(PASTED.0, PASTED.1) as usize),
+                    "x".repeat(rng.range(PASTED.0, PASTED.1) as usize),
                 )
             } else {
-                draw_edit(&mut draws, length)
+                draw_edit(&mut rng, length)
             };
 
-            let text = Place::from("text");
+            let text = TypeRef::from("text");
             let mut edit = replica.document.edit(u64::from(self.number) + 1);
             let edited = edit
                 .delete(&text, at, deleted)
@@ -250,7 +250,7 @@ impl Editor {
 
     async fn stay_connected(&self, host: &Host, mut updates: mpsc::UnboundedReceiver<Vec<u8>>) {
         let plan = self.world.plan();
-        let mut draws = Draws::new(
+        let mut rng = SeededRng::new(
             plan.seed,
             Domain::Workload,
             CONNECTIONS + u64::from(self.number),
@@ -258,7 +258,7 @@ impl Editor {
         let end = self.world.horizon() + SETTLING;
         let mut connections = 0;
         while self.world.now() < end {
-            let node = draws.range(0, plan.nodes.into()) as u32;
+            let node = rng.range(0, plan.nodes.into()) as u32;
             let address = SocketAddr::new(World::ip(node), CLIENT_PORT);
             let target = format!("ws://{address}/v1/documents/{NOTES}");
             let connected = host.timeout(ATTEMPT, async {
@@ -276,7 +276,7 @@ impl Editor {
                 self.replica().node = None;
                 self.world.mark("came-again");
             }
-            host.sleep(Duration::from_millis(draws.range(50, 1_000)))
+            host.sleep(Duration::from_millis(rng.range(50, 1_000)))
                 .await;
         }
     }
@@ -373,23 +373,19 @@ async fn open_socket(url: String, stream: Stream) -> Option<WebSocketStream<Stre
 }
 
 /// Draws a position in a text of this length, the number of units to delete there, and the text to insert.
-fn draw_edit(draws: &mut Draws, length: u32) -> (u32, u32, String) {
-    let at = draws.range(0, u64::from(length) + 1) as u32;
-    if draws.chance(0.3) {
-        return (
-            at,
-            (length - at).min(draws.range(1, 5) as u32),
-            String::new(),
-        );
+fn draw_edit(rng: &mut SeededRng, length: u32) -> (u32, u32, String) {
+    let at = rng.range(0, u64::from(length) + 1) as u32;
+    if rng.chance(0.3) {
+        return (at, (length - at).min(rng.range(1, 5) as u32), String::new());
     }
-    (at, 0, (*draws.pick(&["a", "lamp", "ö", "🙂"])).to_owned())
+    (at, 0, (*rng.pick(&["a", "lamp", "ö", "🙂"])).to_owned())
 }
 
 /// Returns whether editors paste long texts. Only some seeds with high-bandwidth links have pastes.
 fn has_pastes(plan: &FaultPlan) -> bool {
     let bandwidth = plan.network.bytes_per_second;
     let is_wide = bandwidth.is_none_or(|rate| rate >= WIDE_LINK);
-    is_wide && Draws::new(plan.seed, Domain::Workload, PASTES).chance(PASTING.0)
+    is_wide && SeededRng::new(plan.seed, Domain::Workload, PASTES).chance(PASTING.0)
 }
 
 pub(super) fn message(kind: &[u8], body: &[u8]) -> Bytes {
@@ -407,15 +403,15 @@ async fn change(world: World, host: Host, number: u32) -> BTreeMap<u64, bool> {
 
     let mut inserts = BTreeMap::new();
     let mut steps = world.steps(10..2_000);
-    while let Some(mut draws) = steps.next().await {
+    while let Some(mut rng) = steps.next().await {
         let first = u64::from(steps.number() * PROGRAMS + number) * MAX_BURST;
-        let count = if draws.chance(0.3) { MAX_BURST } else { 1 };
+        let count = if rng.chance(0.3) { MAX_BURST } else { 1 };
         let mut values = Vec::from_iter(first..first + count);
-        if draws.chance(0.2) {
+        if rng.chance(0.2) {
             // This repeats a request, with the same idempotency key.
-            values.push(*draws.pick(&values));
+            values.push(*rng.pick(&values));
         }
-        let invalid = first + draws.range(0, 3 * MAX_BURST);
+        let invalid = first + rng.range(0, 3 * MAX_BURST);
         let is_invalid = |value| value == invalid;
         let calls = Vec::from_iter(
             values

@@ -20,7 +20,7 @@ use holdfast_crdt::Mutant;
 use holdfast_documents_fast_lane as fast;
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster::local::bug_number,
-    record::own_bug, zoo,
+    planted_bugs, record::own_bug,
 };
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_runtime::{Catalog, catalog};
@@ -66,7 +66,7 @@ const BUGS: &[Planted] = zoo! {
             "nodes that are moved under each other disappear from the tree";
     }
     "documents" Full {
-        "Y11" "merged-not-told" "holdfast-documents" OfScenario(full::MERGED_NOT_TOLD),
+        "Y11" "merged-not-told" "holdfast-documents" OfScenario(full::MERGED_NOT_BROADCAST),
             "yetone/cumora#262: a document is compacted while its updates are being read",
             "a lagging node is not notified of updates that were merged in the meantime";
         "Y12" "saved-in-memory" "holdfast-journal" OfScenario(bug_number(holdfast_journal::Mutant::NotWritten)),

@@ -78,17 +78,17 @@ pub(super) async fn run(world: &World) -> Visits {
 async fn visit(world: World, host: Host, number: u32) -> Vec<(u64, Option<Copies>)> {
     let mut saved = Vec::new();
     let mut steps = world.steps(100..2_000);
-    while let Some(mut draws) = steps.next().await {
+    while let Some(mut rng) = steps.next().await {
         let value = u64::from(steps.number() * VISITORS + number);
-        let node = draws.range(0, world.plan().nodes.into()) as u32;
-        let document = *draws.pick(&[NOTES, NOTES, SCRATCH]);
-        let copies = draws.chance(0.75).then(|| Copies::new(&world, node, 1));
+        let node = rng.range(0, world.plan().nodes.into()) as u32;
+        let document = *rng.pick(&[NOTES, NOTES, SCRATCH]);
+        let copies = rng.chance(0.75).then(|| Copies::new(&world, node, 1));
         let target = format!(
             "/v1/documents/{document}?w={}",
             if copies.is_some() { "1" } else { "quorum" }
         );
 
-        let is_saved = if draws.chance(0.5) {
+        let is_saved = if rng.chance(0.5) {
             let body = json!({"changes": [{"insert": {"to": VISITS, "values": [value]}}]});
             local::request(&host, node, (Method::POST, &target), Some(body))
                 .await
@@ -161,8 +161,8 @@ async fn delete(world: World, host: Host) -> BTreeSet<u64> {
     let mut deleted = BTreeSet::new();
     let target = format!("/v1/documents/{SCRATCH}");
     let mut steps = world.steps(500..5_000);
-    while let Some(mut draws) = steps.next().await {
-        let node = draws.range(0, world.plan().nodes.into()) as u32;
+    while let Some(mut rng) = steps.next().await {
+        let node = rng.range(0, world.plan().nodes.into()) as u32;
         if let Ok(before) = local::request(&host, node, (Method::GET, &target), None).await
             && local::request(&host, node, (Method::DELETE, &target), None)
                 .await

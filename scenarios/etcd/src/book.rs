@@ -31,8 +31,8 @@ pub struct Book {
     /// The highest compaction that was sent, and the highest that was acknowledged.
     pub compacting: i64,
     pub compacted: i64,
-    pub answered: Vec<Answered>,
-    pub unanswered: Vec<Asked>,
+    pub completed: Vec<Completion>,
+    pub unanswered: Vec<Invocation>,
     pub watches: Vec<Watch>,
     pub leases: BTreeMap<i64, Lease>,
     pub turns: Vec<Turn>,
@@ -59,7 +59,7 @@ pub struct Revision {
 }
 
 /// A key-value request. A range, put or delete is represented as a single-step transaction.
-pub struct Asked {
+pub struct Invocation {
     pub txn: TxnRequest,
     /// The highest observed revision when the request was sent.
     pub after: i64,
@@ -67,11 +67,11 @@ pub struct Asked {
     pub compacted: i64,
 }
 
-pub struct Answered {
-    pub asked: Asked,
+pub struct Completion {
+    pub invocation: Invocation,
     pub node: u32,
     pub revision: i64,
-    pub answer: TxnResponse,
+    pub response: TxnResponse,
 }
 
 /// One watcher on one stream.

@@ -1,7 +1,7 @@
 //! A client with a gRPC connection to each node.
 
 use super::{
-    book::{Answered, Asked, Shared},
+    book::{Completion, Invocation, Shared},
     describe::brief,
 };
 use bytes::Bytes;
@@ -10,7 +10,7 @@ use holdfast_harness::cluster::{CLIENT_PORT, name, time_since_faults};
 use holdfast_host::Host;
 use holdfast_http::grpc::{Channel, Status};
 use holdfast_sim::{
-    draw::Draws,
+    draw::SeededRng,
     full::{ClientSteps, World},
     plan::Action,
 };
@@ -28,7 +28,7 @@ pub struct Client {
     pub world: World,
     pub host: Host,
     pub book: Shared,
-    pub draws: Draws,
+    pub rng: SeededRng,
     /// The user name for logging in, which is also the password.
     user: Option<&'static str>,
     channels: Vec<Option<Channel>>,
@@ -67,12 +67,12 @@ pub async fn exchange<Q: Message, A: Message + Default>(
     request: &Q,
 ) -> Result<A, Error> {
     let request = request.encode_to_vec();
-    let answer = channel.call(call.method.path(), &request).await;
-    Ok(A::decode(answer.map_err(error_of)?).expect("a node's answer decodes"))
+    let response = channel.call(call.method.path(), &request).await;
+    Ok(A::decode(response.map_err(error_of)?).expect("a node's answer decodes"))
 }
 
 impl Client {
-    pub fn new(world: World, host: Host, book: Shared, draws: Draws) -> Client {
+    pub fn new(world: World, host: Host, book: Shared, rng: SeededRng) -> Client {
         Client {
             channels: vec![None; world.plan().nodes as usize],
             user: Some(ROOT),
@@ -80,16 +80,16 @@ impl Client {
             world,
             host,
             book,
-            draws,
+            rng,
         }
     }
 
     /// Waits for the next step and adopts its random stream. Returns `false` if there is none.
     pub async fn next_step(&mut self, steps: &mut ClientSteps) -> bool {
-        let draws = steps.next().await;
-        self.is_in_step = draws.is_some();
-        if let Some(draws) = draws {
-            self.draws = draws;
+        let rng = steps.next().await;
+        self.is_in_step = rng.is_some();
+        if let Some(rng) = rng {
+            self.rng = rng;
         }
         self.is_in_step
     }
@@ -112,16 +112,16 @@ impl Client {
     }
 
     pub fn any_node(&mut self) -> u32 {
-        self.draws.range(0, self.channels.len() as u64) as u32
+        self.rng.range(0, self.channels.len() as u64) as u32
     }
 
     /// Returns a random number from `low` to `high`, inclusive.
     pub fn between(&mut self, low: i64, high: i64) -> i64 {
-        low + self.draws.range(0, (high - low).max(0) as u64 + 1) as i64
+        low + self.rng.range(0, (high - low).max(0) as u64 + 1) as i64
     }
 
-    pub async fn pause(&mut self, most_ms: u64) {
-        let time = Duration::from_millis(self.draws.range(1, most_ms));
+    pub async fn pause(&mut self, max_ms: u64) {
+        let time = Duration::from_millis(self.rng.range(1, max_ms));
         self.world.sleep(time).await;
     }
 
@@ -140,7 +140,7 @@ impl Client {
         property: &'static str,
         message: impl FnOnce() -> String,
     ) -> Option<()> {
-        holdfast_harness::person::check(&self.world, holds, property, message)
+        holdfast_harness::client::check(&self.world, holds, property, message)
     }
 
     /// Fails the run if the time allowed for recovery has passed.
@@ -189,7 +189,7 @@ impl Client {
 
     /// Returns a unique value.
     pub fn value(&mut self) -> Bytes {
-        let width = self.draws.magnitude(1, 200) as usize;
+        let width = self.rng.magnitude(1, 200) as usize;
         let mut book = self.book.open();
         book.values += 1;
         format!("{:.<width$}", book.values).into()
@@ -220,7 +220,7 @@ impl Client {
                 password: user.to_owned(),
             };
             match exchange(&channel, Call::AUTHENTICATE, &credentials).await {
-                Ok(answer) => Ok(channel.with("token", &answer.token)),
+                Ok(response) => Ok(channel.with("token", &response.token)),
                 Err(error) if error == Error::AUTH_NOT_ENABLED => Ok(channel),
                 Err(error) => Err(error),
             }
@@ -250,10 +250,10 @@ impl Client {
     ) -> Result<A, Error> {
         let channel = self.channel(node).await?;
         let began = self.world.now();
-        let answer = self.host.timeout(time, exchange(&channel, call, request));
-        let answer = answer.await.unwrap_or(Err(Error::TIMED_OUT));
+        let response = self.host.timeout(time, exchange(&channel, call, request));
+        let response = response.await.unwrap_or(Err(Error::TIMED_OUT));
         self.log(began, || {
-            let result = answer
+            let result = response
                 .as_ref()
                 .map_or_else(|error| error.text.to_string(), brief);
             format!(
@@ -263,10 +263,10 @@ impl Client {
                 name(node)
             )
         });
-        if (answer.as_ref()).is_err_and(|error| is_open(error) || wants_login(error)) {
+        if (response.as_ref()).is_err_and(|error| is_open(error) || wants_login(error)) {
             self.hang_up(node);
         }
-        answer
+        response
     }
 
     /// Makes one call to a random node. An error must be in `expected` or due to a fault.
@@ -277,8 +277,8 @@ impl Client {
         expected: &[Error],
     ) -> Result<A, Error> {
         let node = self.any_node();
-        let answer = self.call(node, call, request).await;
-        answer.inspect_err(|error| self.tolerate(error, expected))
+        let response = self.call(node, call, request).await;
+        response.inspect_err(|error| self.tolerate(error, expected))
     }
 
     /// Sends a transaction. A single step without comparisons is sent as a plain request.
@@ -288,15 +288,15 @@ impl Client {
         };
         let mut response = ResponseOp::default();
         let header = if let Some(range) = &step.request_range {
-            let answer = self.call(node, Call::RANGE, range).await?;
-            response.response_range.insert(answer.into()).header.take()
+            let reply = self.call(node, Call::RANGE, range).await?;
+            response.response_range.insert(reply.into()).header.take()
         } else if let Some(put) = &step.request_put {
-            let answer = self.call(node, Call::PUT, put).await?;
-            response.response_put.insert(answer.into()).header.take()
+            let reply = self.call(node, Call::PUT, put).await?;
+            response.response_put.insert(reply.into()).header.take()
         } else if let Some(delete) = &step.request_delete_range {
-            let answer = self.call(node, Call::DELETE_RANGE, delete).await?;
-            let answer = response.response_delete_range.insert(answer.into());
-            answer.header.take()
+            let reply = self.call(node, Call::DELETE_RANGE, delete).await?;
+            let reply = response.response_delete_range.insert(reply.into());
+            reply.header.take()
         } else {
             return self.call(node, Call::TXN, txn).await;
         };
@@ -310,30 +310,30 @@ impl Client {
     /// Sends and records a transaction. Returns the revision of its response.
     pub async fn transact(&mut self, node: u32, txn: TxnRequest) -> Result<i64, Error> {
         self.channel(node).await?;
-        let asked = {
+        let invocation = {
             let book = self.book.open();
             let (after, compacted) = (book.newest, book.compacted);
-            Asked {
+            Invocation {
                 txn,
                 after,
                 compacted,
             }
         };
-        match self.send(node, &asked.txn).await {
-            Ok(answer) => {
-                let revision = revision_of(&answer.header);
+        match self.send(node, &invocation.txn).await {
+            Ok(response) => {
+                let revision = revision_of(&response.header);
                 self.saw(revision);
-                self.book.open().answered.push(Answered {
-                    asked,
+                self.book.open().completed.push(Completion {
+                    invocation,
                     node,
                     revision,
-                    answer,
+                    response,
                 });
                 Ok(revision)
             }
             Err(error) => {
                 if is_open(&error) {
-                    self.book.open().unanswered.push(asked);
+                    self.book.open().unanswered.push(invocation);
                 }
                 Err(error)
             }

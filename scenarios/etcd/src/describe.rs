@@ -128,13 +128,13 @@ pub fn list(events: &[Event]) -> String {
 
 /// Describes how two lists of events differ: in their events, or else in a field of one.
 pub fn event_difference(expected: &[Event], got: &[Event]) -> String {
-    let pair = expected.iter().zip(got).find(|(one, other)| one != other);
+    let pair = expected.iter().zip(got).find(|(left, other)| left != other);
     match pair {
-        Some((one, other)) if list(expected) == list(got) => {
+        Some((left, other)) if list(expected) == list(got) => {
             format!(
                 "in {}, {}",
-                list(std::slice::from_ref(one)),
-                difference(one, other)
+                list(std::slice::from_ref(left)),
+                difference(left, other)
             )
         }
         _ => format!("expected {}, got {}", list(expected), list(got)),

@@ -4,13 +4,13 @@
 
 use super::{CLIENTS, EVENTS, Setup, draw_plan, simulate};
 use holdfast_harness::{
-    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, record::own_bug, zoo,
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, planted_bugs, record::own_bug,
 };
 use holdfast_kv::{EtcdMutant as E, Kv};
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_replica::{Event, Observer, Output, Replica, StateFiles};
 use holdfast_runtime::{Hooks, NodeConfig};
-use holdfast_sim::{draw::Draws, full::World, plan::FaultPlan};
+use holdfast_sim::{draw::SeededRng, full::World, plan::FaultPlan};
 use std::sync::{
     Arc,
     atomic::{AtomicU64, Ordering},
@@ -112,10 +112,10 @@ impl Scenario for EtcdFiles {
     }
 }
 
-fn configure(plan: &FaultPlan, config: &mut NodeConfig, draws: &mut Draws) {
-    config.kv.memory_bytes = match draws.chance(0.1) {
+fn configure(plan: &FaultPlan, config: &mut NodeConfig, rng: &mut SeededRng) {
+    config.kv.memory_bytes = match rng.chance(0.1) {
         true => 0,
-        false => draws.magnitude(4 << 10, 64 << 10),
+        false => rng.magnitude(4 << 10, 64 << 10),
     };
     // With the lowest limits, a few calls suffice to write and merge several files.
     if plan.tight {

@@ -5,7 +5,7 @@
 //! was observed before its request was sent.
 
 use super::{
-    book::{Answered, Book, EMPTY, Notification, Watch},
+    book::{Book, Completion, EMPTY, Notification, Watch},
     describe::{brief, difference, event_difference, list},
     leases::{ELECTION, LOCK},
     model::{Keys, States, covers, deletion, pair_of, strip, successor},
@@ -69,8 +69,8 @@ pub fn check(world: &World, book: &Book) -> Verdict {
 
 impl History<'_> {
     fn events_at(&self, revision: i64) -> &[Event] {
-        let place = usize::try_from(revision - EMPTY - 1).ok();
-        place
+        let index = usize::try_from(revision - EMPTY - 1).ok();
+        index
             .and_then(|at| self.events.get(at))
             .map_or(&[], |all| all)
     }
@@ -78,8 +78,8 @@ impl History<'_> {
     /// Checks that every response is correct and every revision has exactly one cause.
     fn check_causes(&self) -> Verdict {
         let mut claimed = BTreeSet::new();
-        for answered in &self.book.answered {
-            self.check_answer(answered, &mut claimed)?;
+        for completion in &self.book.completed {
+            self.check_response(completion, &mut claimed)?;
         }
         let mut spent = BTreeSet::new();
         for revision in (EMPTY + 1..=self.book.recorded()).filter(|at| !claimed.contains(at)) {
@@ -97,37 +97,41 @@ impl History<'_> {
         Ok(())
     }
 
-    fn check_answer(&self, answered: &Answered, claimed: &mut BTreeSet<i64>) -> Verdict {
-        let (asked, revision, node) = (&answered.asked, answered.revision, answered.node + 1);
-        let mut answer = answered.answer.clone();
-        let has_changed = strip(&mut answer);
+    fn check_response(&self, completion: &Completion, claimed: &mut BTreeSet<i64>) -> Verdict {
+        let (invocation, revision, node) = (
+            &completion.invocation,
+            completion.revision,
+            completion.node + 1,
+        );
+        let mut response = completion.response.clone();
+        let has_changed = strip(&mut response);
         let base = revision - i64::from(has_changed);
-        let mut ranges = asked
+        let mut ranges = invocation
             .txn
             .success
             .iter()
             .flat_map(|step| &step.request_range);
         let may_be_stale = ranges.any(|range| range.serializable);
         ensure(
-            may_be_stale || base >= asked.after,
+            may_be_stale || base >= invocation.after,
             "linearizability",
             || {
-                let known = asked.after;
+                let known = invocation.after;
                 format!(
                     "expected at least revision {known}, which was already observed, got revision {base} from node-{node} for {}",
-                    brief(&asked.txn)
+                    brief(&invocation.txn)
                 )
             },
         )?;
-        let (right, events) = self.states.play(asked, base).unzip();
-        ensure(right.as_ref() == Some(&answer), "model", || {
+        let (right, events) = self.states.play(invocation, base).unzip();
+        ensure(right.as_ref() == Some(&response), "model", || {
             let problem = match &right {
-                Some(right) => difference(right, &answer),
-                None => format!("expected an error, got {}", brief(&answer)),
+                Some(right) => difference(right, &response),
+                None => format!("expected an error, got {}", brief(&response)),
             };
             format!(
                 "node-{node} at revision {revision}: {problem}, for {}",
-                brief(&asked.txn)
+                brief(&invocation.txn)
             )
         })?;
         let (events, received) = (events.unwrap_or_default(), self.events_at(revision));
@@ -148,9 +152,9 @@ impl History<'_> {
     /// most once.
     fn check_unanswered(&self, revision: i64, spent: &mut BTreeSet<usize>) -> Verdict {
         let received = self.events_at(revision);
-        let cause = self.book.unanswered.iter().position(|asked| {
-            let played = || self.states.play(asked, revision - 1);
-            asked.after < revision && played().is_some_and(|(_, events)| events == received)
+        let cause = self.book.unanswered.iter().position(|invocation| {
+            let played = || self.states.play(invocation, revision - 1);
+            invocation.after < revision && played().is_some_and(|(_, events)| events == received)
         });
         let only_deletes = received.iter().all(|event| event.kind == EventType::DELETE);
         let has_cause = cause.is_some_and(|cause| only_deletes || spent.insert(cause));
@@ -216,7 +220,7 @@ impl History<'_> {
 
     /// Returns the events in these revisions that match a watch request.
     fn due(&self, request: &WatchCreateRequest, first: i64, last: i64) -> Vec<Event> {
-        let is_wanted = |event: &&Event| {
+        let is_match = |event: &&Event| {
             let filter = match event.kind {
                 EventType::PUT => FilterType::NOPUT,
                 _ => FilterType::NODELETE,
@@ -229,7 +233,7 @@ impl History<'_> {
             ..event.clone()
         };
         let all = (first..=last).flat_map(|revision| self.events_at(revision));
-        all.filter(is_wanted).map(shown).collect()
+        all.filter(is_match).map(shown).collect()
     }
 
     /// Checks that each response has exactly the events since the previous one, up to a revision boundary.

@@ -110,12 +110,12 @@ pub async fn rent(mut client: Client) {
         };
         attach(&mut client, id).await;
         for _ in 0..client.between(0, 4) {
-            let is_late = client.draws.chance(0.6);
+            let is_late = client.rng.chance(0.6);
             if is_late {
                 client.world.sleep_until(end).await;
             }
-            let most_ms = client.draws.magnitude(2, if is_late { 200 } else { 900 });
-            client.pause(most_ms).await;
+            let max_ms = client.rng.magnitude(2, if is_late { 200 } else { 900 });
+            client.pause(max_ms).await;
             let Some(later) = renew(&mut client, id).await.filter(|_| client.is_busy()) else {
                 break;
             };
@@ -124,7 +124,7 @@ pub async fn rent(mut client: Client) {
                 client.world.mark("lease-renewed-late");
             }
         }
-        if client.draws.chance(0.2) {
+        if client.rng.chance(0.2) {
             revoke(&mut client, id).await;
         }
     }
@@ -137,14 +137,14 @@ async fn queue<Q: Message + Debug, A: Message + Debug + Default>(
     call: Call<Q, A>,
     request: &Q,
 ) -> Option<A> {
-    let timeout = Duration::from_millis(client.draws.magnitude(100, 1_500));
+    let timeout = Duration::from_millis(client.rng.magnitude(100, 1_500));
     let node = client.any_node();
     release(client, lease);
     match client.call_within(timeout, node, call, request).await {
-        Ok(answer) => {
+        Ok(response) => {
             let mut book = client.book.open();
             book.leases.get_mut(&lease)?.released_at = None;
-            Some(answer)
+            Some(response)
         }
         Err(error) => {
             let unknown = Error::new(holdfast_etcd::Code::Unknown, Error::LEASE_NOT_FOUND.text);
@@ -172,11 +172,16 @@ fn take_turn(client: &Client, queue: &'static str, key: Bytes, revision: i64) {
 
 async fn lock(client: &mut Client, lease: i64) -> Option<()> {
     let name = Bytes::from(LOCK);
-    let held = queue(client, lease, Call::LOCK, &LockRequest { name, lease }).await?;
-    take_turn(client, LOCK, held.key.clone(), revision_of(&held.header));
+    let acquired = queue(client, lease, Call::LOCK, &LockRequest { name, lease }).await?;
+    take_turn(
+        client,
+        LOCK,
+        acquired.key.clone(),
+        revision_of(&acquired.header),
+    );
     client.pause(700).await;
     release(client, lease);
-    let request = UnlockRequest { key: held.key };
+    let request = UnlockRequest { key: acquired.key };
     client.try_any(Call::UNLOCK, &request, &[]).await.ok()?;
     Some(())
 }
@@ -220,7 +225,7 @@ pub async fn contend(mut client: Client) {
             0..5 => lock(&mut client, lease).await,
             _ => campaign(&mut client, lease).await,
         };
-        if ended.is_none() && client.draws.chance(0.8) {
+        if ended.is_none() && client.rng.chance(0.8) {
             revoke(&mut client, lease).await;
         }
     }

@@ -4,14 +4,14 @@
 //! before it is recorded. At the end, the [history] must follow from the requests, and every response and event must
 //! follow from the history.
 
+mod auth;
 mod book;
 mod client;
 mod describe;
 mod files;
-mod guests;
 mod history;
-mod keepers;
 mod leases;
+mod maintenance;
 mod model;
 mod watchers;
 mod writers;
@@ -22,14 +22,14 @@ use book::Shared;
 use client::Client;
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
-    record::own_bug, zoo,
+    planted_bugs, record::own_bug,
 };
 use holdfast_kv::EtcdMutant as E;
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_replica::Event;
 use holdfast_runtime::{BaseConfig, Hooks, NodeConfig};
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::{Returned, World},
     harness::{Onlooker, observer},
     plan::{FaultKind, FaultPlan, Target},
@@ -193,7 +193,7 @@ const EVENTS: EventMenu = EventMenu::cluster(&["etcd"]).without_restore();
 #[derive(Clone, Copy)]
 struct Setup {
     mutant: Option<E>,
-    configure: fn(&FaultPlan, &mut NodeConfig, &mut Draws),
+    configure: fn(&FaultPlan, &mut NodeConfig, &mut SeededRng),
     equip: fn(&World, &mut Hooks),
 }
 
@@ -201,18 +201,18 @@ struct Setup {
 /// wall clock.
 fn draw_plan(name: &str, seed: u64) -> FaultPlan {
     let mut plan = cluster::faults(seed, &cluster::menu(name, HORIZON_NS, 30_000 * MS));
-    let mut draws = Draws::new(seed, Domain::Workload, FAULTS);
-    if draws.chance(0.5) {
+    let mut rng = SeededRng::new(seed, Domain::Workload, FAULTS);
+    if rng.chance(0.5) {
         let (targets, delta_ns) = (
             vec![Target::Leader],
-            draws.range(1, 60) as i64 * 1_000_000_000,
+            rng.range(1, 60) as i64 * 1_000_000_000,
         );
-        let at = draws.range(2_000 * MS, HORIZON_NS);
+        let at = rng.range(2_000 * MS, HORIZON_NS);
         plan.add(at, None, FaultKind::ClockStep { targets, delta_ns });
     }
-    if draws.chance(0.5) && plan.nodes > 1 {
-        let (side, at) = (vec![Target::Leader], draws.range(2_000 * MS, 10_000 * MS));
-        let until = at + draws.range(1_000 * MS, 4_000 * MS);
+    if rng.chance(0.5) && plan.nodes > 1 {
+        let (side, at) = (vec![Target::Leader], rng.range(2_000 * MS, 10_000 * MS));
+        let until = at + rng.range(1_000 * MS, 4_000 * MS);
         plan.add(at, Some(until), FaultKind::Partition { side });
     }
     plan
@@ -231,29 +231,29 @@ impl Onlooker for Snapshots {
 
 /// Adjusts a node's configuration for this workload.
 #[doc(hidden)]
-pub fn adapt(config: &mut BaseConfig, draws: &mut Draws) {
-    config.etcd.stream_bytes = draws.magnitude(64, 8 << 10);
+pub fn adapt(config: &mut BaseConfig, rng: &mut SeededRng) {
+    config.etcd.stream_bytes = rng.magnitude(64, 8 << 10);
     config.etcd.request_bytes = 2 << 10;
-    config.etcd.progress_interval = Duration::from_millis(draws.range(200, 1_000));
+    config.etcd.progress_interval = Duration::from_millis(rng.range(200, 1_000));
     config.etcd.password_rounds = 1;
-    config.etcd.publish = draws.chance(0.5);
+    config.etcd.publish = rng.chance(0.5);
 }
 
 fn start_nodes(world: &World, setup: Setup) {
     let outside = world.clone();
     let configure = move |node, config: &mut NodeConfig, hooks: &mut Hooks| {
         let entity = SETTINGS + 1 + u64::from(node);
-        let mut draws = Draws::new(outside.plan().seed, Domain::Workload, entity);
-        config.raft.snapshot_entries = draws.magnitude(30, 200);
-        config.raft.keep_entries = draws.magnitude(2, 40);
-        adapt(config, &mut draws);
+        let mut rng = SeededRng::new(outside.plan().seed, Domain::Workload, entity);
+        config.raft.snapshot_entries = rng.magnitude(30, 200);
+        config.raft.keep_entries = rng.magnitude(2, 40);
+        adapt(config, &mut rng);
         // With the lowest limits, a few calls suffice to cause a snapshot or to fill a stream.
         if outside.plan().tight {
             config.raft.snapshot_entries = 3;
             config.raft.keep_entries = 1;
             config.etcd.stream_bytes = 64;
         }
-        (setup.configure)(&outside.plan(), config, &mut draws);
+        (setup.configure)(&outside.plan(), config, &mut rng);
 
         hooks.planted = cluster::plant(setup.mutant);
         hooks.observer = Some(observer(&outside, node, Snapshots(outside.clone())));
@@ -277,22 +277,22 @@ impl Cast {
     ) -> Returned<()> {
         self.count += 1;
         let (world, book) = (self.world.clone(), self.book.clone());
-        let draws = Draws::new(world.plan().seed, Domain::Workload, SOMEBODY + self.count);
+        let rng = SeededRng::new(world.plan().seed, Domain::Workload, SOMEBODY + self.count);
         let name = format!("{role}-{}", self.count);
         self.world.client(&name, move |host| async move {
-            Box::pin(play(Client::new(world, host, book, draws))).await;
+            Box::pin(play(Client::new(world, host, book, rng))).await;
         })
     }
 }
 
 async fn simulate(world: World, setup: Setup) -> u64 {
-    let mut draws = Draws::new(world.plan().seed, Domain::Workload, SETTINGS);
+    let mut rng = SeededRng::new(world.plan().seed, Domain::Workload, SETTINGS);
     // With etcd users, the operator would need a password.
     let has_operator = world
         .events()
         .iter()
         .any(|event| event.action.needs_operator());
-    let has_users = draws.chance(0.9) && !has_operator;
+    let has_users = rng.chance(0.9) && !has_operator;
     start_nodes(&world, setup);
     let guest = has_users.then_some(Guest);
     work(world, guest).await
@@ -312,13 +312,13 @@ pub async fn work(world: World, guest: Option<Guest>) -> u64 {
         count: 0,
     };
     let mut busy = vec![
-        cast.add("compactor", keepers::compact),
-        cast.add("inspector", keepers::inspect),
+        cast.add("compactor", maintenance::compact),
+        cast.add("inspector", maintenance::inspect),
     ];
     busy.extend((0..WRITERS).map(|_| cast.add("writer", writers::write)));
     busy.extend((0..TENANTS).map(|_| cast.add("tenant", leases::rent)));
     busy.extend((0..CONTENDERS).map(|_| cast.add("contender", leases::contend)));
-    busy.extend(guest.map(|Guest| cast.add("guest", guests::visit)));
+    busy.extend(guest.map(|Guest| cast.add("guest", auth::visit)));
     let mut watching = Vec::from_iter((0..WATCHERS).map(|_| cast.add("watcher", watchers::roam)));
     for node in 0..world.plan().nodes {
         watching.push(cast.add("recorder", move |client| watchers::record(client, node)));
@@ -327,7 +327,7 @@ pub async fn work(world: World, guest: Option<Guest>) -> u64 {
         client.await;
     }
     cluster::settle(&world).await;
-    cast.add("checker", keepers::conclude).await;
+    cast.add("checker", maintenance::conclude).await;
     for client in watching {
         client.await;
     }
@@ -337,5 +337,5 @@ pub async fn work(world: World, guest: Option<Guest>) -> u64 {
     {
         world.fail(property, message, None);
     }
-    (book.answered.len() + book.unanswered.len()) as u64
+    (book.completed.len() + book.unanswered.len()) as u64
 }

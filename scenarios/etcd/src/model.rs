@@ -1,6 +1,6 @@
 //! A reference model of key-value requests on plain maps. It shares no code with the store.
 
-use super::book::{Asked, EMPTY};
+use super::book::{EMPTY, Invocation};
 use bytes::Bytes;
 use holdfast_etcd::messages::*;
 use std::collections::BTreeMap;
@@ -46,15 +46,15 @@ impl States {
 
     /// Returns the response (without headers) and the events of a request applied after revision `base`, or `None` if
     /// it must fail.
-    pub fn play(&self, asked: &Asked, base: i64) -> Option<(TxnResponse, Vec<Event>)> {
+    pub fn play(&self, invocation: &Invocation, base: i64) -> Option<(TxnResponse, Vec<Event>)> {
         let mut play = Play {
             states: self,
             base,
-            compacted: asked.compacted,
+            compacted: invocation.compacted,
             keys: self.at(base)?.clone(),
             events: Vec::new(),
         };
-        Some((play.txn(&asked.txn)?, play.events))
+        Some((play.txn(&invocation.txn)?, play.events))
     }
 }
 
@@ -84,10 +84,10 @@ pub fn successor(old: Option<&KeyValue>, put: &PutRequest, revision: i64) -> Key
 }
 
 /// Removes the headers from a response, and returns whether it reports a change.
-pub fn strip(answer: &mut TxnResponse) -> bool {
-    answer.header = None;
+pub fn strip(txn: &mut TxnResponse) -> bool {
+    txn.header = None;
     let mut has_changed = false;
-    for response in &mut answer.responses {
+    for response in &mut txn.responses {
         if let Some(range) = &mut response.response_range {
             range.header = None;
         } else if let Some(put) = &mut response.response_put {

@@ -26,9 +26,9 @@ pub struct Stream {
     requests: Requests,
     replies: Replies,
     /// The watchers by id, each with the revision from which it would resume.
-    pub wanted: BTreeMap<i64, WatchCreateRequest>,
+    pub watchers: BTreeMap<i64, WatchCreateRequest>,
     /// The index in the recorded watches of each watcher that the node has created.
-    places: BTreeMap<i64, usize>,
+    indexes: BTreeMap<i64, usize>,
     fragments: BTreeMap<i64, Vec<Event>>,
 }
 
@@ -36,7 +36,7 @@ impl Stream {
     pub async fn open(
         client: &mut Client,
         node: u32,
-        wanted: &[WatchCreateRequest],
+        watchers: &[WatchCreateRequest],
     ) -> Option<Stream> {
         let channel = client.channel(node).await.ok()?;
         // The stream takes over the connection; the next connection logs in again.
@@ -49,11 +49,11 @@ impl Stream {
             node,
             requests,
             replies,
-            wanted: BTreeMap::new(),
-            places: BTreeMap::new(),
+            watchers: BTreeMap::new(),
+            indexes: BTreeMap::new(),
             fragments: BTreeMap::new(),
         };
-        for (request, watch_id) in wanted.iter().zip(1..) {
+        for (request, watch_id) in watchers.iter().zip(1..) {
             let request = WatchCreateRequest {
                 watch_id,
                 ..request.clone()
@@ -61,7 +61,7 @@ impl Stream {
             client.log(client.world.now(), || {
                 format!("Watch {} -> {}", brief(&request), name(node))
             });
-            stream.wanted.insert(watch_id, request.clone());
+            stream.watchers.insert(watch_id, request.clone());
             stream.send(&WatchRequest {
                 create_request: Some(request),
                 ..WatchRequest::default()
@@ -84,9 +84,9 @@ impl Stream {
 
     /// Whether all watchers have received all events up to a revision.
     fn has_reached(&self, revision: i64) -> bool {
-        self.wanted
+        self.watchers
             .values()
-            .all(|one| one.start_revision > revision)
+            .all(|watcher| watcher.start_revision > revision)
     }
 
     /// Returns the next response. The outer `None` means end of stream, the inner one a timeout.
@@ -94,47 +94,47 @@ impl Stream {
         let Ok(reply) = client.host.timeout(time, self.replies.message()).await else {
             return Some(None);
         };
-        let mut answer = WatchResponse::decode(reply.ok()??).expect("a node's answer decodes");
-        let fragments = self.fragments.entry(answer.watch_id).or_default();
-        fragments.append(&mut answer.events);
-        if answer.fragment {
+        let mut response = WatchResponse::decode(reply.ok()??).expect("a node's answer decodes");
+        let fragments = self.fragments.entry(response.watch_id).or_default();
+        fragments.append(&mut response.events);
+        if response.fragment {
             client.world.mark("watch-fragmented");
         } else {
-            answer.events = std::mem::take(fragments);
-            self.note(client, &answer)?;
+            response.events = std::mem::take(fragments);
+            self.note(client, &response)?;
         }
-        Some(Some(answer))
+        Some(Some(response))
     }
 
-    fn note(&mut self, client: &Client, answer: &WatchResponse) -> Option<()> {
-        let (id, revision) = (answer.watch_id, revision_of(&answer.header));
+    fn note(&mut self, client: &Client, response: &WatchResponse) -> Option<()> {
+        let (id, revision) = (response.watch_id, revision_of(&response.header));
         client.saw(revision);
         let advances = |(own, request): (&i64, &WatchCreateRequest)| {
             (id == ALL || *own == id) && request.start_revision <= revision
         };
-        let is_progress = !answer.created && self.wanted.iter().any(advances);
-        if is_progress || answer.canceled || !answer.events.is_empty() {
-            client.log(client.world.now(), || describe(answer));
+        let is_progress = !response.created && self.watchers.iter().any(advances);
+        if is_progress || response.canceled || !response.events.is_empty() {
+            client.log(client.world.now(), || describe(response));
         }
-        if answer.canceled {
-            return self.note_cancellation(client, answer);
+        if response.canceled {
+            return self.note_cancellation(client, response);
         }
-        let is_known = id == ALL || self.places.contains_key(&id) != answer.created;
+        let is_known = id == ALL || self.indexes.contains_key(&id) != response.created;
         client.check(is_known, "watch", || {
             format!(
                 "expected watch {id} to be created once, before its other responses, got {}",
-                brief(answer)
+                brief(response)
             )
         })?;
-        if answer.created {
-            let request = self.wanted.get_mut(&id)?;
+        if response.created {
+            let request = self.watchers.get_mut(&id)?;
             if request.start_revision == 0 {
                 request.start_revision = revision + 1;
             } else if request.start_revision > revision + 1 {
                 client.world.mark("watch-ahead-of-its-node");
             }
             let mut book = client.book.open();
-            self.places.insert(id, book.watches.len());
+            self.indexes.insert(id, book.watches.len());
             book.watches.push(Watch {
                 node: self.node,
                 request: request.clone(),
@@ -142,18 +142,25 @@ impl Stream {
             });
             return Some(());
         }
-        let last = answer.events.last().map(|last| pair_of(last).mod_revision);
+        let last = response
+            .events
+            .last()
+            .map(|last| pair_of(last).mod_revision);
         if last.is_none() {
             client.world.mark("watch-told-progress");
         }
         let mut book = client.book.open();
-        for (id, place) in self.places.iter().filter(|one| id == ALL || *one.0 == id) {
+        for (id, index) in self
+            .indexes
+            .iter()
+            .filter(|entry| id == ALL || *entry.0 == id)
+        {
             let received = match last {
-                Some(_) => Notification::Events(answer.events.clone(), book.compacting),
+                Some(_) => Notification::Events(response.events.clone(), book.compacting),
                 None => Notification::Progress(revision),
             };
-            book.watches[*place].received.push(received);
-            let next = &mut self.wanted.get_mut(id)?.start_revision;
+            book.watches[*index].received.push(received);
+            let next = &mut self.watchers.get_mut(id)?.start_revision;
             *next = (*next).max(last.unwrap_or(revision) + 1);
         }
         Some(())
@@ -161,13 +168,13 @@ impl Stream {
 
     /// Checks that a watcher was cancelled only by a compaction or because authentication was enabled. The latter makes
     /// the whole stream unusable.
-    fn note_cancellation(&mut self, client: &Client, answer: &WatchResponse) -> Option<()> {
+    fn note_cancellation(&mut self, client: &Client, response: &WatchResponse) -> Option<()> {
         let (compacting, has_users) = {
             let book = client.book.open();
             (book.compacting, book.has_users)
         };
-        if answer.compact_revision == 0 {
-            let reason = &answer.cancel_reason;
+        if response.compact_revision == 0 {
+            let reason = &response.cancel_reason;
             let is_of_users = [
                 "permission denied",
                 "user name is empty",
@@ -177,28 +184,28 @@ impl Stream {
             client.check(is_right, "watch", || {
                 format!(
                     "expected watch {} to continue, got the cancellation `{reason}`",
-                    answer.watch_id
+                    response.watch_id
                 )
             });
             return None;
         }
-        self.places.remove(&answer.watch_id);
-        let next = self.wanted.remove(&answer.watch_id)?.start_revision;
+        self.indexes.remove(&response.watch_id);
+        let next = self.watchers.remove(&response.watch_id)?.start_revision;
         client.world.mark("watch-cancelled-by-compaction");
-        let is_right = (next + 1..=compacting).contains(&answer.compact_revision);
+        let is_right = (next + 1..=compacting).contains(&response.compact_revision);
         client.check(is_right, "watch", || {
-            format!("expected a watch at revision {next} to be cancelled only by a later compaction up to {compacting}, got compact_revision {}", answer.compact_revision)
+            format!("expected a watch at revision {next} to be cancelled only by a later compaction up to {compacting}, got compact_revision {}", response.compact_revision)
         })
     }
 }
 
-fn describe(answer: &WatchResponse) -> String {
-    let content = match answer.events.as_slice() {
-        _ if answer.canceled => brief(answer),
-        [] => format!("progress up to {}", revision_of(&answer.header)),
+fn describe(response: &WatchResponse) -> String {
+    let content = match response.events.as_slice() {
+        _ if response.canceled => brief(response),
+        [] => format!("progress up to {}", revision_of(&response.header)),
         events => list(events),
     };
-    match answer.watch_id {
+    match response.watch_id {
         ALL => format!("all watches receive {content}"),
         id => format!("watch {id} receives {content}"),
     }
@@ -261,13 +268,13 @@ pub async fn record(mut client: Client, node: u32) {
         };
         let mut silences = 0;
         while silences < 4
-            && !stream.wanted.is_empty()
+            && !stream.watchers.is_empty()
             && !is_done(&client, |last| stream.has_reached(last))
-            && let Some(answer) = stream.next(&client, QUIET).await
+            && let Some(response) = stream.next(&client, QUIET).await
         {
-            silences = if answer.is_some() { 0 } else { silences + 1 };
-            match answer {
-                Some(answer) => drop(record_events(&client, &answer.events)),
+            silences = if response.is_some() { 0 } else { silences + 1 };
+            match response {
+                Some(response) => drop(record_events(&client, &response.events)),
                 None => stream.request_progress(),
             }
         }
@@ -281,7 +288,7 @@ fn some_watcher(client: &mut Client) -> WatchCreateRequest {
         let book = client.book.open();
         (book.compacted.max(EMPTY), book.newest.max(EMPTY))
     };
-    let start_revision = match client.draws.range(0, 8) {
+    let start_revision = match client.rng.range(0, 8) {
         0 => 0,
         1 => newest + client.between(1, 8),
         2 => client.between(compacted - 10, compacted).max(EMPTY),
@@ -293,25 +300,25 @@ fn some_watcher(client: &mut Client) -> WatchCreateRequest {
         key,
         range_end,
         start_revision,
-        progress_notify: client.draws.chance(0.5),
-        filters: Vec::from_iter(client.draws.chance(0.3).then_some(filter)),
-        prev_kv: client.draws.chance(0.5),
+        progress_notify: client.rng.chance(0.5),
+        filters: Vec::from_iter(client.rng.chance(0.3).then_some(filter)),
+        prev_kv: client.rng.chance(0.5),
         watch_id: 0,
-        fragment: client.draws.chance(0.5),
+        fragment: client.rng.chance(0.5),
     }
 }
 
 /// Reads a stream for a while, quickly or slowly, and occasionally requests a progress notification.
 async fn stay(client: &mut Client, stream: &mut Stream) -> Option<()> {
     let until =
-        client.world.now() + client.attempt() + Duration::from_millis(client.draws.range(0, 1_000));
-    let is_slow = client.draws.chance(0.3) && client.is_busy();
-    if client.draws.chance(0.5) {
+        client.world.now() + client.attempt() + Duration::from_millis(client.rng.range(0, 1_000));
+    let is_slow = client.rng.chance(0.3) && client.is_busy();
+    if client.rng.chance(0.5) {
         stream.request_progress();
     }
     while client.world.now() < until && !is_done(client, |last| stream.has_reached(last)) {
-        let answer = stream.next(client, QUIET).await?;
-        if answer.is_none() || client.draws.chance(0.03) {
+        let response = stream.next(client, QUIET).await?;
+        if response.is_none() || client.rng.chance(0.03) {
             stream.request_progress();
         }
         if is_slow {
@@ -323,38 +330,41 @@ async fn stay(client: &mut Client, stream: &mut Stream) -> Option<()> {
 
 /// Resumes watchers on one node after another, replacing some. All must eventually reach the final revision.
 pub async fn roam(mut client: Client) {
-    let mut wanted: Vec<WatchCreateRequest> = Vec::new();
+    let mut watchers: Vec<WatchCreateRequest> = Vec::new();
     let mut steps = client.world.steps(1..300);
     while client.next_step(&mut steps).await {
         let node = client.any_node();
         let new: Vec<_> = (0..WATCHES).map(|_| some_watcher(&mut client)).collect();
-        let kept = [(); WATCHES].map(|()| client.draws.chance(0.6));
-        let resumed = wanted.into_iter().zip(kept).filter(|(_, is_kept)| *is_kept);
-        wanted = resumed.map(|(request, _)| request).collect();
-        if !wanted.is_empty() {
+        let retained = [(); WATCHES].map(|()| client.rng.chance(0.6));
+        let resumed = watchers
+            .into_iter()
+            .zip(retained)
+            .filter(|(_, is_retained)| *is_retained);
+        watchers = resumed.map(|(request, _)| request).collect();
+        if !watchers.is_empty() {
             client.world.mark("watch-resumed");
         }
-        wanted.extend(new.into_iter().skip(wanted.len()));
-        resume(&mut client, node, &mut wanted).await;
+        watchers.extend(new.into_iter().skip(watchers.len()));
+        resume(&mut client, node, &mut watchers).await;
     }
 
     while !is_done(&client, |last| {
-        wanted.iter().all(|one| one.start_revision > last)
+        watchers.iter().all(|watcher| watcher.start_revision > last)
     }) {
         client.pause(300).await;
         if let Some(last) = client.book.open().last {
             // A watcher that starts at a revision that is never reached blocks its stream's progress notifications.
-            wanted.retain(|one| one.start_revision <= last);
+            watchers.retain(|watcher| watcher.start_revision <= last);
         }
         let node = client.any_node();
-        resume(&mut client, node, &mut wanted).await;
+        resume(&mut client, node, &mut watchers).await;
     }
 }
 
 /// Runs watchers on a node for a while, and advances their start revisions.
-async fn resume(client: &mut Client, node: u32, wanted: &mut Vec<WatchCreateRequest>) {
-    if let Some(mut stream) = Stream::open(client, node, wanted).await {
+async fn resume(client: &mut Client, node: u32, watchers: &mut Vec<WatchCreateRequest>) {
+    if let Some(mut stream) = Stream::open(client, node, watchers).await {
         stay(client, &mut stream).await;
-        *wanted = stream.wanted.into_values().collect();
+        *watchers = stream.watchers.into_values().collect();
     }
 }

@@ -15,7 +15,7 @@ pub fn key(number: i64) -> Bytes {
 /// Generates a key range: a single key, a bounded range, or an open-ended range.
 pub fn some_keys(client: &mut Client) -> (Bytes, Bytes) {
     let first = client.between(0, KEYS - 1);
-    let end = match client.draws.range(0, 4) {
+    let end = match client.rng.range(0, 4) {
         0 => Bytes::new(),
         1 => Bytes::from_static(&[0]),
         _ => key(client.between(first + 1, KEYS)),
@@ -27,7 +27,7 @@ pub fn put(client: &mut Client, key: Bytes) -> PutRequest {
     PutRequest {
         key,
         value: client.value(),
-        prev_kv: client.draws.chance(0.3),
+        prev_kv: client.rng.chance(0.3),
         ..PutRequest::default()
     }
 }
@@ -39,7 +39,7 @@ fn range(client: &mut Client) -> RangeRequest {
         let book = client.book.open();
         (book.compacted, book.newest)
     };
-    let revision = match client.draws.range(0, 10) {
+    let revision = match client.rng.range(0, 10) {
         0 => client.between(compacted - 3, compacted + 1).max(1),
         1 => client.between(compacted, newest + 3),
         _ => 0,
@@ -60,7 +60,7 @@ fn compare(client: &mut Client) -> Compare {
         result: CompareResult(client.between(0, 3) as i32),
         ..Compare::default()
     };
-    if client.draws.chance(0.5) {
+    if client.rng.chance(0.5) {
         compare.version = Some(client.between(0, 3));
     } else {
         compare.target = CompareTarget::MOD;
@@ -83,7 +83,7 @@ fn txn(client: &mut Client, free: &mut Vec<i64>, depth: u32) -> TxnRequest {
 }
 
 fn step(client: &mut Client, free: &mut Vec<i64>, depth: u32) -> RequestOp {
-    let choice = client.draws.range(0, 10);
+    let choice = client.rng.range(0, 10);
     if choice == 0 && depth < 2 {
         return txn(client, free, depth + 1).into();
     }
@@ -93,21 +93,21 @@ fn step(client: &mut Client, free: &mut Vec<i64>, depth: u32) -> RequestOp {
         Some(key) => RequestOp::from(DeleteRangeRequest {
             key,
             range_end: Bytes::new(),
-            prev_kv: client.draws.chance(0.3),
+            prev_kv: client.rng.chance(0.3),
         }),
     }
 }
 
 fn request(client: &mut Client) -> TxnRequest {
     let mut free = Vec::from_iter(0..KEYS);
-    client.draws.shuffle(&mut free);
-    let (one, other) = (free[0], free[1]);
-    match client.draws.range(0, 20) {
-        0..4 => only(put(client, key(one))),
+    client.rng.shuffle(&mut free);
+    let (first, other) = (free[0], free[1]);
+    match client.rng.range(0, 20) {
+        0..4 => only(put(client, key(first))),
         4 => only(DeleteRangeRequest {
-            key: key(one.min(other)),
-            range_end: key(one.max(other)),
-            prev_kv: client.draws.chance(0.5),
+            key: key(first.min(other)),
+            range_end: key(first.max(other)),
+            prev_kv: client.rng.chance(0.5),
         }),
         5..9 => only(range(client)),
         9 => only(RangeRequest {
@@ -159,7 +159,7 @@ pub async fn write(mut client: Client) {
     let mut steps = client.world.steps(1..200);
     while client.next_step(&mut steps).await {
         let node = client.any_node();
-        for _ in 0..*client.draws.pick(&[1, 1, 1, 2, 4, 5, 5]) {
+        for _ in 0..*client.rng.pick(&[1, 1, 1, 2, 4, 5, 5]) {
             if send(&mut client, node).await.is_none() {
                 break;
             }

@@ -6,7 +6,7 @@ use holdfast_experiment::{
     events::{Options, format_time, parse_time},
     report::Status,
 };
-use holdfast_harness::person::Person;
+use holdfast_harness::client::TestClient;
 use holdfast_node::client::{Call, Effect};
 use http::{HeaderName, Method};
 use serde_json::{Value, json};
@@ -30,7 +30,7 @@ fn is_excluded(user: u64) -> bool {
 }
 
 /// Applies the flag file as its authors maintain it, without the experiments' rules.
-async fn apply(person: &mut Person, edition: u64) -> Option<()> {
+async fn apply(client: &mut TestClient, edition: u64) -> Option<()> {
     let flag = json!({"state": "ENABLED", "variants": {"none": 0, "control": 1, "new": 2}, "defaultVariant": "none"});
     let mut ramped = flag.clone();
     // The rule lists the allowed users, so those whom it does not mention must stay out.
@@ -39,19 +39,19 @@ async fn apply(person: &mut Person, edition: u64) -> Option<()> {
     ramped["targeting"] = json!({"if": [{"in": [{"var": "targetingKey"}, allowed]}, "none", null]});
     let file = json!({"metadata": {"edition": edition}, "flags": {"left": flag, "right": flag, "risky": flag, "ramped": ramped}});
     let body = json!({"definition": file.to_string()}).to_string();
-    person
+    client
         .send(None, Method::PUT, "/v1/flags/definition", body)
         .await
         .map(drop)
 }
 
 /// Evaluates a flag for a user. Each user is pinned to one node, so that other nodes cannot mask a lost exposure.
-async fn evaluate(person: &mut Person, flag: &str, user: u64) -> Option<String> {
+async fn evaluate(client: &mut TestClient, flag: &str, user: u64) -> Option<String> {
     let (node, body) = (
-        user as usize % person.clients.len(),
+        user as usize % client.clients.len(),
         json!({"context": {"targetingKey": format!("u{user}")}}),
     );
-    let answer = person
+    let response = client
         .send(
             Some(node),
             Method::POST,
@@ -59,37 +59,37 @@ async fn evaluate(person: &mut Person, flag: &str, user: u64) -> Option<String> 
             body.to_string(),
         )
         .await?;
-    let answer: Value = serde_json::from_slice(&answer).expect("it is JSON");
-    Some(answer["variant"].as_str().unwrap_or_default().to_owned())
+    let response: Value = serde_json::from_slice(&response).expect("it is JSON");
+    Some(response["variant"].as_str().unwrap_or_default().to_owned())
 }
 
-async fn visit(person: &mut Person, served: &mut Assignments, user: u64) -> Option<()> {
-    let mut taken = 0;
+async fn visit(client: &mut TestClient, served: &mut Assignments, user: u64) -> Option<()> {
+    let mut enrolled = 0;
     for flag in LAYERED {
-        let variant = evaluate(person, flag, user).await?;
-        taken += u32::from(variant != "none");
+        let variant = evaluate(client, flag, user).await?;
+        enrolled += u32::from(variant != "none");
         let before = served
             .entry((flag.to_owned(), format!("u{user}")))
             .or_insert(variant.clone());
-        person.check(*before == variant, "same-variant", || {
+        client.check(*before == variant, "same-variant", || {
             format!("expected u{user} to keep variant {before} of {flag}, got {variant}")
         })?;
     }
-    person.check(taken == 1, "layer", || {
-        format!("expected u{user} in 1 of the two experiments that fill a layer, got {taken}")
+    client.check(enrolled == 1, "layer", || {
+        format!("expected u{user} in 1 of the two experiments that fill a layer, got {enrolled}")
     })
 }
 
 /// Checks that the ramp enrolls no excluded user, and moves no enrolled one to another variant.
-async fn visit_ramped(person: &mut Person, served: &mut Assignments, user: u64) -> Option<()> {
-    let variant = evaluate(person, "ramped", user).await?;
+async fn visit_ramped(client: &mut TestClient, served: &mut Assignments, user: u64) -> Option<()> {
+    let variant = evaluate(client, "ramped", user).await?;
     let before = served.insert(("ramped".to_owned(), format!("u{user}")), variant.clone());
-    person.check(!is_excluded(user) || variant == "none", "audience", || {
+    client.check(!is_excluded(user) || variant == "none", "audience", || {
         format!("expected u{user} to stay outside the rule that ramped replaces, got {variant}")
     })?;
 
     let expected = before.filter(|before| before != "none");
-    person.check(
+    client.check(
         expected
             .as_ref()
             .is_none_or(|expected| *expected == variant),
@@ -103,7 +103,7 @@ async fn visit_ramped(person: &mut Person, served: &mut Assignments, user: u64) 
     )
 }
 
-async fn check_exposures(person: &mut Person, mut served: Assignments) -> Option<()> {
+async fn check_exposures(client: &mut TestClient, mut served: Assignments) -> Option<()> {
     served.retain(|_, variant| variant != "none");
     for flag in LAYERED {
         let variants: BTreeSet<&String> = served
@@ -111,12 +111,12 @@ async fn check_exposures(person: &mut Person, mut served: Assignments) -> Option
             .filter(|((own, _), _)| own == flag)
             .map(|(_, variant)| variant)
             .collect();
-        person.check(variants.len() == 2, "split", || {
+        client.check(variants.len() == 2, "split", || {
             format!("expected both variants among the units of {flag}, got {variants:?}")
         })?;
     }
     let query = "SELECT DISTINCT experiment, unit, variant FROM experiment_exposures WHERE experiment IN ('left', 'right', 'ramped')";
-    let answer = person
+    let response = client
         .send(
             None,
             Method::POST,
@@ -124,9 +124,9 @@ async fn check_exposures(person: &mut Person, mut served: Assignments) -> Option
             json!({"sql": query}).to_string(),
         )
         .await?;
-    let mut answer: Value = serde_json::from_slice(&answer).expect("it is JSON");
+    let mut response: Value = serde_json::from_slice(&response).expect("it is JSON");
     let stored: BTreeSet<(String, String, String)> =
-        serde_json::from_value(answer["rows"].take()).expect("these are rows");
+        serde_json::from_value(response["rows"].take()).expect("these are rows");
     let served: BTreeSet<_> = served
         .into_iter()
         .map(|((flag, user), variant)| (flag, user, variant))
@@ -141,15 +141,15 @@ async fn check_exposures(person: &mut Person, mut served: Assignments) -> Option
     };
     let message =
         format!("expected {expected} stored exposure of {user} to {variant} in {flag}, got {got}");
-    person.world.fail("exposures", message, None);
+    client.world.fail("exposures", message, None);
     None
 }
 
 /// Starts an experiment in which `new` crashes for most units.
-async fn start_risky(person: &mut Person) -> Option<()> {
+async fn start_risky(client: &mut TestClient) -> Option<()> {
     let crashes = json!({"name": "crashes", "kind": "proportion", "event": "crash", "role": "guardrail", "better": "lower", "stops": true});
     let plan = json!({"id": "risky", "flag": "risky", "variants": ["control", "new"], "window": "2s", "units": 100, "metrics": [crashes]});
-    let started = person.start(plan).await?;
+    let started = client.start(plan).await?;
     let time = format_time(parse_time(started["started"].as_str()?, &Options::default()).ok()?);
     let rows = |name: fn(u64) -> Option<&'static str>| {
         (0..100)
@@ -157,13 +157,13 @@ async fn start_risky(person: &mut Person) -> Option<()> {
             .collect::<String>()
     };
     let exposures = rows(|unit| Some(if unit < 50 { "control" } else { "new" }));
-    person
+    client
         .post(
             "/exposures?experiment=risky",
             format!("time,unit,variant\n{exposures}"),
         )
         .await?;
-    person
+    client
         .post(
             "/events",
             format!(
@@ -177,33 +177,33 @@ async fn start_risky(person: &mut Person) -> Option<()> {
 
 /// Checks that if every node reports the guardrail as violated, the experiment stops and its flag serves the control to
 /// all users.
-async fn check_guardrail(person: &mut Person) -> Option<()> {
-    for node in 0..person.clients.len() {
-        if person.report(node, "risky").await?.metrics[0].comparisons[0].status != Status::Broken {
+async fn check_guardrail(client: &mut TestClient) -> Option<()> {
+    for node in 0..client.clients.len() {
+        if client.report(node, "risky").await?.metrics[0].comparisons[0].status != Status::Broken {
             return Some(());
         }
     }
     loop {
-        let answer = person
+        let response = client
             .send(None, Method::GET, "/v1/experiments/risky", String::new())
             .await?;
-        if serde_json::from_slice::<Value>(&answer).expect("it is JSON")["state"] == "stopped" {
+        if serde_json::from_slice::<Value>(&response).expect("it is JSON")["state"] == "stopped" {
             break;
         }
-        let is_early = person.is_early();
-        person.check(is_early, "guardrail", || {
+        let is_early = client.is_early();
+        client.check(is_early, "guardrail", || {
             "expected a violated guardrail to stop experiment risky, got a running experiment"
                 .to_owned()
         })?;
-        person.pause(2_000).await;
+        client.pause(2_000).await;
     }
-    person.world.mark("guardrail-stopped");
+    client.world.mark("guardrail-stopped");
     // An unrelated change of the flag file must not undo the stop.
-    apply(person, u64::MAX).await?;
-    person.host.sleep(QUIET).await;
+    apply(client, u64::MAX).await?;
+    client.host.sleep(QUIET).await;
     for user in 0..20 {
-        let variant = evaluate(person, "risky", user).await?;
-        person.check(variant == "control", "guardrail", || {
+        let variant = evaluate(client, "risky", user).await?;
+        client.check(variant == "control", "guardrail", || {
             format!("expected control for u{user} after a guardrail stopped experiment risky, got {variant}")
         })?;
     }
@@ -211,54 +211,54 @@ async fn check_guardrail(person: &mut Person) -> Option<()> {
 }
 
 /// Evaluates flags in steps, then for every user. Returns the variants that were served.
-pub(super) async fn serve(person: &mut Person) -> Option<Assignments> {
-    apply(person, 0).await?;
+pub(super) async fn serve(client: &mut TestClient) -> Option<Assignments> {
+    apply(client, 0).await?;
     for id in LAYERED {
         let metrics = json!([{"name": "clicked", "kind": "proportion", "event": "click"}]);
-        person.start(json!({"id": id, "flag": id, "variants": ["control", "new"], "layer": "page", "traffic": "50%", "metrics": metrics})).await?;
+        client.start(json!({"id": id, "flag": id, "variants": ["control", "new"], "layer": "page", "traffic": "50%", "metrics": metrics})).await?;
     }
     let metrics = json!([{"name": "clicked", "kind": "proportion", "event": "click"}]);
     let mut percent = 30;
     let plan = json!({"id": "ramped", "flag": "ramped", "variants": ["control", "new"], "traffic": "30%", "metrics": metrics});
-    person.post("", json!({"plan": plan}).to_string()).await?;
-    person
+    client.post("", json!({"plan": plan}).to_string()).await?;
+    client
         .post("/ramped/start?replaces=1", String::new())
         .await?;
-    person
+    client
         .host
         .sleep(holdfast_flags_service::FRESH * 3 / 2)
         .await;
 
     let mut served = Assignments::new();
-    let mut steps = person.world.steps(1..200);
-    while let Some(draws) = steps.next().await {
-        person.draws = draws;
-        let user = person.draws.range(0, USERS);
-        if person.draws.chance(0.03) {
-            apply(person, u64::from(steps.number()) + 1).await?;
-            person.world.mark("flag-file-applied-meanwhile");
+    let mut steps = client.world.steps(1..200);
+    while let Some(rng) = steps.next().await {
+        client.rng = rng;
+        let user = client.rng.range(0, USERS);
+        if client.rng.chance(0.03) {
+            apply(client, u64::from(steps.number()) + 1).await?;
+            client.world.mark("flag-file-applied-meanwhile");
         }
-        if percent < 100 && person.draws.chance(0.02) {
+        if percent < 100 && client.rng.chance(0.02) {
             percent += 10;
-            person.insist(None, &ramp(percent)).await?;
+            client.insist(None, &ramp(percent)).await?;
             // A late retry of the previous request must not be taken for an attempt to lower the traffic.
             if percent > 40 {
-                person.insist(None, &ramp(percent - 10)).await?;
+                client.insist(None, &ramp(percent - 10)).await?;
             }
         }
-        visit(person, &mut served, user).await?;
-        visit_ramped(person, &mut served, user % 20).await?;
+        visit(client, &mut served, user).await?;
+        visit_ramped(client, &mut served, user % 20).await?;
     }
-    start_risky(person).await?;
-    holdfast_harness::cluster::await_repairs(&person.world).await;
+    start_risky(client).await?;
+    holdfast_harness::cluster::await_repairs(&client.world).await;
     // A node that lost exposures in a crash records them when their units return.
     for user in 0..USERS {
-        visit(person, &mut served, user).await?;
+        visit(client, &mut served, user).await?;
     }
     for user in 0..20 {
-        visit_ramped(person, &mut served, user).await?;
+        visit_ramped(client, &mut served, user).await?;
     }
-    person.host.sleep(QUIET).await;
+    client.host.sleep(QUIET).await;
     Some(served)
 }
 
@@ -270,33 +270,33 @@ fn ramp(percent: u32) -> Call {
 }
 
 /// Checks that `assign` and a shipped variant reach the users of the replaced rule, and no others.
-async fn check_audience(person: &mut Person) -> Option<()> {
-    person
+async fn check_audience(client: &mut TestClient) -> Option<()> {
+    client
         .post("/ramped/ship", json!({"variant": "new"}).to_string())
         .await?;
-    person.host.sleep(QUIET).await;
+    client.host.sleep(QUIET).await;
     for user in 0..=EXCLUDED {
-        let variant = evaluate(person, "ramped", user).await?;
+        let variant = evaluate(client, "ramped", user).await?;
         let expected = if is_excluded(user) { "none" } else { "new" };
-        person.check(variant == expected, "audience", || {
+        client.check(variant == expected, "audience", || {
             format!("expected {expected} for u{user} after ramped shipped new, got {variant}")
         })?;
     }
 
     let target = format!("/v1/experiments/ramped/assignment?unit=u{EXCLUDED}");
-    let reply = person
+    let reply = client
         .send(None, Method::GET, &target, String::new())
         .await?;
     let reply: Value = serde_json::from_slice(&reply).expect("it is JSON");
     let reason = reply["reason"].as_str().unwrap_or_default();
-    person.check(reason.contains("does not reach"), "audience", || {
+    client.check(reason.contains("does not reach"), "audience", || {
         format!("expected no assignment for u{EXCLUDED} outside the rule that ramped replaces, got {reply}")
     })
 }
 
 /// Checks the stored exposures, the audience and the guardrail.
-pub(super) async fn check(person: &mut Person, served: Option<Assignments>) -> Option<()> {
-    check_exposures(person, served?).await?;
-    check_audience(person).await?;
-    check_guardrail(person).await
+pub(super) async fn check(client: &mut TestClient, served: Option<Assignments>) -> Option<()> {
+    check_exposures(client, served?).await?;
+    check_audience(client).await?;
+    check_guardrail(client).await
 }

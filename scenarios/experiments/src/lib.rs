@@ -13,11 +13,11 @@ use holdfast_experiment::{Mutant, Report, calibration::CASES};
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario,
     Switch::OfScenario,
+    client::TestClient,
     cluster,
     events::EventMenu,
-    person::Person,
+    planted_bugs,
     record::{Stepped, cpu_ns, in_fast_lane, own_bug},
-    zoo,
 };
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_sim::{check::Violation, full::World, plan::FaultPlan, trace::Trace};
@@ -180,11 +180,11 @@ async fn simulate(world: World, run: Run) -> u64 {
         config.columns.part_bytes = 8192 << node;
     });
     let (analyst, product) = join(
-        run_client(&world, "analyst", 0, |person| {
-            Box::pin(replay::upload(person))
+        run_client(&world, "analyst", 0, |client| {
+            Box::pin(replay::upload(client))
         }),
-        run_client(&world, "product", 1, |person| {
-            Box::pin(flagged::serve(person))
+        run_client(&world, "product", 1, |client| {
+            Box::pin(flagged::serve(client))
         }),
     )
     .await;
@@ -192,8 +192,8 @@ async fn simulate(world: World, run: Run) -> u64 {
     cluster::settle(&world).await;
     let (reports, exposures) = join(
         check_reports(&world, analyst.0),
-        run_client(&world, "flag-checker", 3, |person| {
-            Box::pin(flagged::check(person, product.0))
+        run_client(&world, "flag-checker", 3, |client| {
+            Box::pin(flagged::check(client, product.0))
         }),
     )
     .await;
@@ -203,8 +203,8 @@ async fn simulate(world: World, run: Run) -> u64 {
 /// Runs the analyst client, which needs no flags, and its checks. Returns the number of requests.
 #[doc(hidden)]
 pub async fn analyse(world: World) -> u64 {
-    let (uploaded, requests) = run_client(&world, "analyst", 0, |person| {
-        Box::pin(replay::upload(person))
+    let (uploaded, requests) = run_client(&world, "analyst", 0, |client| {
+        Box::pin(replay::upload(client))
     })
     .await;
     cluster::settle(&world).await;
@@ -212,8 +212,8 @@ pub async fn analyse(world: World) -> u64 {
 }
 
 async fn check_reports(world: &World, uploaded: Option<replay::Rows>) -> u64 {
-    let checked = run_client(world, "report-checker", 2, |person| {
-        Box::pin(replay::check_nodes(person, uploaded))
+    let checked = run_client(world, "report-checker", 2, |client| {
+        Box::pin(replay::check_nodes(client, uploaded))
     });
     checked.await.1
 }
@@ -223,12 +223,12 @@ async fn run_client<T: Send + 'static>(
     world: &World,
     name: &str,
     number: u64,
-    main: impl FnOnce(&mut Person) -> BoxFuture<'_, Option<T>> + Send + 'static,
+    main: impl FnOnce(&mut TestClient) -> BoxFuture<'_, Option<T>> + Send + 'static,
 ) -> (Option<T>, u64) {
     let own = world.clone();
     let client = world.client(name, move |host| async move {
-        let mut person = Person::new(own, host, number);
-        (main(&mut person).await, person.requests)
+        let mut client = TestClient::new(own, host, number);
+        (main(&mut client).await, client.requests)
     });
     client.await.unwrap_or((None, 0))
 }
@@ -243,12 +243,12 @@ trait Experimenter {
     async fn report(&mut self, node: usize, id: &str) -> Option<Report>;
 }
 
-impl Experimenter for Person {
+impl Experimenter for TestClient {
     async fn post(&mut self, path: &str, body: String) -> Option<Value> {
-        let answer = self
+        let response = self
             .send(None, Method::POST, &format!("/v1/experiments{path}"), body)
             .await?;
-        serde_json::from_slice(&answer).ok()
+        serde_json::from_slice(&response).ok()
     }
 
     async fn start(&mut self, plan: Value) -> Option<Value> {
@@ -258,7 +258,7 @@ impl Experimenter for Person {
     }
 
     async fn report(&mut self, node: usize, id: &str) -> Option<Report> {
-        let answer = self
+        let response = self
             .send(
                 Some(node),
                 Method::GET,
@@ -266,6 +266,6 @@ impl Experimenter for Person {
                 String::new(),
             )
             .await?;
-        Some(serde_json::from_slice(&answer).expect("it is a report"))
+        Some(serde_json::from_slice(&response).expect("it is a report"))
     }
 }

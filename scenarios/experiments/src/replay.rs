@@ -3,8 +3,8 @@
 
 use crate::Experimenter;
 use holdfast_experiment::{Report, events::format_time};
-use holdfast_harness::person::Person;
-use holdfast_sim::draw::Draws;
+use holdfast_harness::client::TestClient;
+use holdfast_sim::draw::SeededRng;
 use holdfast_worker::machine::mismatch;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -26,31 +26,31 @@ pub(super) enum Row {
 /// Distinct rows, by unit and position among the unit's rows.
 pub(super) type Rows = BTreeMap<(u32, usize), Row>;
 
-fn draw_exposures(draws: &mut Draws, first: i64) -> Vec<Row> {
-    let variant = draws.range(0, 2) as usize;
+fn draw_exposures(rng: &mut SeededRng, first: i64) -> Vec<Row> {
+    let variant = rng.range(0, 2) as usize;
     let mut rows = vec![Row::Exposure {
         time: first,
         variant,
     }];
-    for _ in 0..draws.range(0, 3) {
+    for _ in 0..rng.range(0, 3) {
         rows.push(Row::Exposure {
-            time: first + draws.range(1, DAY as u64) as i64,
-            variant: variant ^ usize::from(draws.chance(0.05)),
+            time: first + rng.range(1, DAY as u64) as i64,
+            variant: variant ^ usize::from(rng.chance(0.05)),
         });
     }
     rows
 }
 
-fn draw_purchases(draws: &mut Draws, first: i64) -> Vec<Row> {
+fn draw_purchases(rng: &mut SeededRng, first: i64) -> Vec<Row> {
     let mut rows = Vec::new();
-    for _ in 0..draws.range(0, 5) {
-        let anywhere = draws.range(0, 5 * DAY as u64) as i64 - DAY;
-        let since = *draws.pick(&[anywhere, anywhere, anywhere, -1, 0, WINDOW - 1, WINDOW]);
+    for _ in 0..rng.range(0, 5) {
+        let anywhere = rng.range(0, 5 * DAY as u64) as i64 - DAY;
+        let since = *rng.pick(&[anywhere, anywhere, anywhere, -1, 0, WINDOW - 1, WINDOW]);
         let row = Row::Purchase {
             time: first + since,
-            amount: draws.range(1, 100),
+            amount: rng.range(1, 100),
         };
-        rows.extend(std::iter::repeat_n(row, 1 + usize::from(draws.chance(0.1))));
+        rows.extend(std::iter::repeat_n(row, 1 + usize::from(rng.chance(0.1))));
     }
     rows
 }
@@ -61,21 +61,21 @@ fn has_ids(unit: u32) -> bool {
 }
 
 /// Distributes the rows of all units over files, in random order. Some rows are in two files.
-fn draw_files(draws: &mut Draws) -> Vec<Rows> {
+fn draw_files(rng: &mut SeededRng) -> Vec<Rows> {
     let mut exposures = vec![Rows::new(); EXPOSURE_FILES];
     let mut events = vec![Rows::new(); EVENT_FILES];
     for unit in 0..UNITS {
-        let first = draws.range(0, 5 * DAY as u64) as i64;
+        let first = rng.range(0, 5 * DAY as u64) as i64;
         let mut keys = (0..).map(|position| (unit, position));
         let mut with_keys = |rows: Vec<Row>| {
             Vec::from_iter(rows.into_iter().zip(&mut keys).map(|(row, key)| (key, row)))
         };
-        let own_exposures = with_keys(draw_exposures(draws, first));
-        let purchases = with_keys(draw_purchases(draws, first));
+        let own_exposures = with_keys(draw_exposures(rng, first));
+        let purchases = with_keys(draw_purchases(rng, first));
 
         let mut add = |files: &mut [Rows], rows: &[_]| {
-            for _ in 0..1 + u64::from(draws.chance(0.2)) {
-                let file = draws.range(0, files.len() as u64) as usize;
+            for _ in 0..1 + u64::from(rng.chance(0.2)) {
+                let file = rng.range(0, files.len() as u64) as usize;
                 files[file].extend(rows.iter().copied());
             }
         };
@@ -90,7 +90,7 @@ fn draw_files(draws: &mut Draws) -> Vec<Rows> {
     }
 
     let mut files = [exposures, events].concat();
-    draws.shuffle(&mut files);
+    rng.shuffle(&mut files);
     files
 }
 
@@ -138,7 +138,7 @@ fn outcome(rows: &Rows, unit: u32) -> Option<(usize, Vec<u64>)> {
 }
 
 /// Checks a report against the rows that were uploaded.
-fn check(person: &Person, rows: &Rows, report: &Report) -> Option<()> {
+fn check(client: &TestClient, rows: &Rows, report: &Report) -> Option<()> {
     let outcomes = Vec::from_iter((0..UNITS).filter_map(|unit| outcome(rows, unit)));
     for (variant, name) in VARIANTS.iter().enumerate() {
         let own = || {
@@ -162,7 +162,7 @@ fn check(person: &Person, rows: &Rows, report: &Report) -> Option<()> {
         for (index, (units, value)) in expected.into_iter().enumerate() {
             let metric = &report.metrics[index];
             let got = &metric.variants[variant];
-            person.check(got.units == units as u64, "true-events", || {
+            client.check(got.units == units as u64, "true-events", || {
                 format!(
                     "{} of variant {name}: expected {units} units, got {}",
                     metric.name, got.units
@@ -170,7 +170,7 @@ fn check(person: &Person, rows: &Rows, report: &Report) -> Option<()> {
             })?;
             let is_right =
                 value.is_nan() || got.value.is_some_and(|got| (got - value).abs() < 1e-9);
-            person.check(is_right, "true-events", || {
+            client.check(is_right, "true-events", || {
                 let got = got.value.unwrap_or(f64::NAN);
                 format!(
                     "{} of variant {name}: expected {value}, got {got}",
@@ -183,10 +183,10 @@ fn check(person: &Person, rows: &Rows, report: &Report) -> Option<()> {
 }
 
 /// Starts the experiment, and uploads one file in each step. Returns the rows that were uploaded.
-pub(super) async fn upload(person: &mut Person) -> Option<Rows> {
-    let files = draw_files(&mut person.draws);
+pub(super) async fn upload(client: &mut TestClient) -> Option<Rows> {
+    let files = draw_files(&mut client.rng);
     // Far enough in the past that all but the longest window have closed by any node's clock.
-    let start = (person.host.unix_time().as_nanos() / 1_000_000_000).cast_signed() - 1_500 * DAY;
+    let start = (client.host.unix_time().as_nanos() / 1_000_000_000).cast_signed() - 1_500 * DAY;
     let metrics = json!([
         {"name": "buyers", "kind": "proportion", "event": "purchase"},
         {"name": "revenue", "kind": "mean", "event": "purchase", "cuped": "1d"},
@@ -195,39 +195,39 @@ pub(super) async fn upload(person: &mut Person) -> Option<Rows> {
     ]);
     let began = format_time(start * 1_000_000);
     let plan = json!({"id": "replay", "variants": VARIANTS, "start": began, "duration": "7d", "window": "3d", "metrics": metrics});
-    person.start(plan).await?;
+    client.start(plan).await?;
 
     let mut uploaded = Rows::new();
-    let mut steps = person.world.steps(1..2_000);
-    while let Some(draws) = steps.next().await {
-        person.draws = draws;
-        let node = person.draws.range(0, person.clients.len() as u64) as usize;
-        let reads_report = person.draws.chance(0.1);
+    let mut steps = client.world.steps(1..2_000);
+    while let Some(rng) = steps.next().await {
+        client.rng = rng;
+        let node = client.rng.range(0, client.clients.len() as u64) as usize;
+        let reads_report = client.rng.chance(0.1);
         let file = &files[steps.number() as usize % files.len()];
         let (path, body) = to_request(file, start);
-        person.post(path, body).await?;
+        client.post(path, body).await?;
         uploaded.extend(file);
 
         if reads_report {
-            let report = person.report(node, "replay").await?;
-            check(person, &uploaded, &report)?;
+            let report = client.report(node, "replay").await?;
+            check(client, &uploaded, &report)?;
         }
     }
     Some(uploaded)
 }
 
 /// Checks that every node has the correct report, and the same one.
-pub(super) async fn check_nodes(person: &mut Person, uploaded: Option<Rows>) -> Option<()> {
+pub(super) async fn check_nodes(client: &mut TestClient, uploaded: Option<Rows>) -> Option<()> {
     let uploaded = uploaded?;
     let mut first = None;
-    for node in 0..person.clients.len() {
-        let mut report = person.report(node, "replay").await?;
-        check(person, &uploaded, &report)?;
+    for node in 0..client.clients.len() {
+        let mut report = client.report(node, "replay").await?;
+        check(client, &uploaded, &report)?;
 
         // The last metric's query contains the node's current time.
         report.metrics.pop();
         let first = first.get_or_insert_with(|| report.metrics.clone());
-        person.check(*first == report.metrics, "same-report", || {
+        client.check(*first == report.metrics, "same-report", || {
             let difference = mismatch(first, &report.metrics);
             format!(
                 "the report of node-{}, compared with node-1: {difference}",

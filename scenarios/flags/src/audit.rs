@@ -25,7 +25,7 @@ use holdfast_host::Host;
 use holdfast_http::grpc::{Replies, Status};
 use holdfast_sim::{
     check::Violation,
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
 };
 use serde_json::{Value, json};
@@ -36,7 +36,7 @@ const STREAM_TIMEOUT: Duration = Duration::from_secs(15);
 const STREAMED_SET: &str = "streamed";
 
 pub(super) async fn run(world: World, host: Host, sets: Sets) -> Checked<u64> {
-    let mut draws = Draws::new(world.plan().seed, Domain::Workload, ENTITY + 2);
+    let mut rng = SeededRng::new(world.plan().seed, Domain::Workload, ENTITY + 2);
     let mut editor = Editor::new(&world, &host, &sets, "auditor");
     let mut reader = Reader::new(&world, &host, &sets);
     let deadline = world.now() + RECOVERY;
@@ -44,11 +44,11 @@ pub(super) async fn run(world: World, host: Host, sets: Sets) -> Checked<u64> {
     for (name, set) in &all {
         let client = editor.client(User::Reader);
         inspect::show(client, name, set, None).await?;
-        inspect::show(client, name, set, Some(draws.range(0, set.version() + 1))).await?;
+        inspect::show(client, name, set, Some(rng.range(0, set.version() + 1))).await?;
         inspect::history(client, name, set, 0).await?;
         inspect::drafts(client, name, set).await?;
         for node in 0..world.plan().nodes {
-            while !reader.read(&mut draws, name, node).await? {
+            while !reader.read(&mut rng, name, node).await? {
                 require(world.now() < deadline, "liveness", || {
                     format!(
                         "expected node {} to serve `{name}` after the last fault, got errors",
@@ -64,7 +64,7 @@ pub(super) async fn run(world: World, host: Host, sets: Sets) -> Checked<u64> {
         }
     }
 
-    let node = draws.range(0, world.plan().nodes.into()) as u32;
+    let node = rng.range(0, world.plan().nodes.into()) as u32;
     check_streams(
         &mut editor,
         &NodeClient {
@@ -78,7 +78,7 @@ pub(super) async fn run(world: World, host: Host, sets: Sets) -> Checked<u64> {
     if world.is_shared_by_workloads() {
         return Ok(0);
     }
-    match draws.range(0, 15) {
+    match rng.range(0, 15) {
         0 => fill_history(&mut editor).await?,
         1 => fill_drafts(&mut editor).await?,
         2 => fill_sets(&mut editor).await?,

@@ -11,7 +11,7 @@ use holdfast_harness::{
 };
 use holdfast_host::Host;
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
 };
 use http::{HeaderName, Method};
@@ -52,7 +52,7 @@ pub(super) async fn listen(
     edits_ended: watch::Receiver<Option<Duration>>,
     number: u64,
 ) -> Checked<u64> {
-    let mut draws = Draws::new(world.plan().seed, Domain::Workload, ENTITY + 100 + number);
+    let mut rng = SeededRng::new(world.plan().seed, Domain::Workload, ENTITY + 100 + number);
     let mut browser = Browser {
         world: world.clone(),
         host: host.clone(),
@@ -64,16 +64,16 @@ pub(super) async fn listen(
         last_event_id: None,
     };
     while !browser.is_done()? {
-        host.sleep(Duration::from_millis(draws.range(50, 2_000)))
+        host.sleep(Duration::from_millis(rng.range(50, 2_000)))
             .await;
-        let node = draws.range(0, world.plan().nodes.into()) as u32;
+        let node = rng.range(0, world.plan().nodes.into()) as u32;
         let endpoint = format!("{}:{CLIENT_PORT}", name(node));
         let client = rest::client(&host, vec![endpoint], User::Reader.key(&world));
         if browser.shown == 0 && browser.fetch(&client).await.is_none() {
             continue;
         }
 
-        let stay = Duration::from_nanos(draws.exponential(STAY_NS));
+        let stay = Duration::from_nanos(rng.exponential(STAY_NS));
         let until = Some(world.now() + stay).filter(|until| *until < world.horizon());
         let mut call = get(&browser.stream);
         let header = HeaderName::from_static("last-event-id");

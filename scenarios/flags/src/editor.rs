@@ -19,7 +19,7 @@ use holdfast_harness::{
 };
 use holdfast_host::Host;
 use holdfast_sim::{
-    draw::{Domain, Draws, name_hash},
+    draw::{Domain, SeededRng, name_hash},
     full::World,
 };
 use http::Method;
@@ -76,7 +76,7 @@ pub(super) struct Editor {
 
 impl Editor {
     pub fn new(world: &World, host: &Host, sets: &Sets, name: &str) -> Editor {
-        let mut swarm = Draws::new(
+        let mut swarm = SeededRng::new(
             world.plan().seed,
             Domain::Workload,
             ENTITY ^ name_hash(name),
@@ -110,96 +110,91 @@ impl Editor {
     pub async fn run(mut self, names: &[&str]) -> Checked<u64> {
         let mut steps = self.world.steps(30..700);
         let mut count = 0;
-        while let Some(mut draws) = steps.next().await {
-            let mut name = draws.pick(names).to_string();
+        while let Some(mut rng) = steps.next().await {
+            let mut name = rng.pick(names).to_string();
             while self.sets.get(&name).is_frozen {
                 name.push('_');
             }
-            self.step(&mut draws, &name).await?;
+            self.step(&mut rng, &name).await?;
             count += 1;
         }
         Ok(count)
     }
 
-    async fn step(&mut self, draws: &mut Draws, name: &str) -> Checked {
+    async fn step(&mut self, rng: &mut SeededRng, name: &str) -> Checked {
         let set = self.sets.get(name);
         let reader = self.client(User::Reader);
-        let operation = *draws.pick(&self.operations);
-        let note = draws
+        let operation = *rng.pick(&self.operations);
+        let note = rng
             .chance(0.7)
-            .then(|| format!("note {}", draws.range(0, 1_000)));
-        let near_version = (set.version() + 1).saturating_sub(draws.magnitude(1, 8) - 1);
+            .then(|| format!("note {}", rng.range(0, 1_000)));
+        let near_version = (set.version() + 1).saturating_sub(rng.magnitude(1, 8) - 1);
         let change = match operation {
             Operation::Show => {
-                return inspect::show(
-                    reader,
-                    name,
-                    &set,
-                    draws.chance(0.7).then_some(near_version),
-                )
-                .await;
+                return inspect::show(reader, name, &set, rng.chance(0.7).then_some(near_version))
+                    .await;
             }
             Operation::History => {
-                return inspect::history(reader, name, &set, draws.range(0, 12)).await;
+                return inspect::history(reader, name, &set, rng.range(0, 12)).await;
             }
-            Operation::Drafts if draws.chance(0.5) => {
+            Operation::Drafts if rng.chance(0.5) => {
                 return inspect::drafts(reader, name, &set).await;
             }
             Operation::Drafts => {
-                return inspect::review(reader, &set, draft_number(draws, &set)).await;
+                return inspect::review(reader, &set, draft_number(rng, &set)).await;
             }
             Operation::Diff => {
-                let content = self.content(draws, &set);
-                return inspect::diff(self.client(User::Writer), name, &set, &content, draws).await;
+                let content = self.content(rng, &set);
+                return inspect::diff(self.client(User::Writer), name, &set, &content, rng).await;
             }
-            Operation::Invalid => return self.send_invalid(draws, name).await,
+            Operation::Invalid => return self.send_invalid(rng, name).await,
             Operation::Apply => Change::Apply {
-                content: self.content(draws, &set),
+                content: self.content(rng, &set),
                 note,
-                from_version: *draws.pick(&[None, None, Some(set.version()), Some(near_version)]),
+                from_version: *rng.pick(&[None, None, Some(set.version()), Some(near_version)]),
             },
             Operation::Rollback => Change::Rollback(near_version),
             Operation::Switch => Change::Switch {
-                flag: draws.pick(&FLAGS).to_string(),
-                is_on: draws.chance(0.5),
+                flag: rng.pick(&FLAGS).to_string(),
+                is_on: rng.chance(0.5),
             },
             Operation::Propose => Change::Propose {
-                content: self.content(draws, &set),
+                content: self.content(rng, &set),
                 note,
             },
-            Operation::Approve => Change::Approve(draft_number(draws, &set)),
-            Operation::Withdraw => Change::Withdraw(draft_number(draws, &set)),
-            Operation::Protect if set.is_protected == draws.chance(0.75) => Change::Unprotect,
+            Operation::Approve => Change::Approve(draft_number(rng, &set)),
+            Operation::Withdraw => Change::Withdraw(draft_number(rng, &set)),
+            Operation::Protect if set.is_protected == rng.chance(0.75) => Change::Unprotect,
             Operation::Protect => Change::Protect,
         };
 
-        let user = match (operation, draws.range(0, 20)) {
+        let user = match (operation, rng.range(0, 20)) {
             (_, 0) => User::Reader,
             (Operation::Protect, 3..) | (_, 11..) => User::Admin,
             _ => User::Writer,
         };
         let (call, reply) = self.change(name, &change, user).await?;
-        if !reply.is_null() && draws.chance(0.15) {
+        if !reply.is_null() && rng.chance(0.15) {
             self.repeat(user, &call, reply).await?;
         }
         Ok(())
     }
 
-    fn content(&self, draws: &mut Draws, set: &Set) -> Arc<Content> {
-        let format = *draws.pick(&self.formats);
+    fn content(&self, rng: &mut SeededRng, set: &Set) -> Arc<Content> {
+        let format = *rng.pick(&self.formats);
         let current = set
             .content()
             .filter(|current| current.reformatted.is_empty());
-        match (current, draws.range(0, 10)) {
+        match (current, rng.range(0, 10)) {
             (Some(current), 0) => current,
             (Some(current), 1..5) if Format::of(&current.file) == Format::Flagd => {
-                Content::new(generate::edit(draws, &current.file))
+                Content::new(generate::edit(rng, &current.file))
             }
             (_, 5) => Arc::new(Content {
-                file: generate::file(draws, Format::Flagd),
+                file: generate::file(rng, Format::Flagd),
                 reformatted: [YAML.to_owned()].into(),
             }),
-            _ => Content::new(generate::file(draws, format)),
+            _ => Content::new(generate::file(rng, format)),
         }
     }
 
@@ -371,14 +366,14 @@ impl Editor {
         )
     }
 
-    async fn send_invalid(&mut self, draws: &mut Draws, name: &str) -> Checked {
-        let mut body = json!({"set": name, "definition": generate::invalid(draws)});
-        if draws.chance(0.15) {
+    async fn send_invalid(&mut self, rng: &mut SeededRng, name: &str) -> Checked {
+        let mut body = json!({"set": name, "definition": generate::invalid(rng)});
+        if rng.chance(0.15) {
             let too_long = "s".repeat(65);
-            body = json!({"set": draws.pick(&["", "a b", "a/b", &too_long]), "definition": "{\"flags\": {}}"});
+            body = json!({"set": rng.pick(&["", "a b", "a/b", &too_long]), "definition": "{\"flags\": {}}"});
         }
         let key = self.next_key();
-        let call = if self.sets.get(name).is_protected || draws.chance(0.3) {
+        let call = if self.sets.get(name).is_protected || rng.chance(0.3) {
             command(Method::POST, "/v1/flags/drafts", &key)
         } else {
             command(Method::PUT, "/v1/flags/definition", &key)
@@ -405,8 +400,8 @@ pub(super) fn definition(content: &Content) -> String {
 }
 
 /// Picks a draft of the set: mostly the newest, sometimes an older, deleted or unknown one.
-fn draft_number(draws: &mut Draws, set: &Set) -> u64 {
-    let number = match draws.range(0, 10) {
+fn draft_number(rng: &mut SeededRng, set: &Set) -> u64 {
+    let number = match rng.range(0, 10) {
         0 => set.deleted_drafts.last().copied(),
         1..4 => set.drafts.first().map(|draft| draft.number),
         _ => set.drafts.last().map(|draft| draft.number),

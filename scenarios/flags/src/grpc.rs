@@ -10,7 +10,7 @@ use holdfast_harness::{
     expect::{Checked, expect_equal},
     protobuf::{Field, decode_map, encode_struct, field, fields, find},
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use serde_json::{Value, json};
 
 const OK: u16 = 0;
@@ -51,18 +51,18 @@ static RESOLVERS: [Resolver; 5] = [
 
 pub(super) async fn resolve(
     client: &NodeClient,
-    draws: &mut Draws,
+    rng: &mut SeededRng,
     query: Query,
 ) -> Option<Observation> {
     let resolver = match query.flag {
-        _ if draws.chance(0.3) => draws.pick(&RESOLVERS),
+        _ if rng.chance(0.3) => rng.pick(&RESOLVERS),
         "banner" | "checkout" => &RESOLVERS[0],
         "layout" => &RESOLVERS[1],
         "ratio" => &RESOLVERS[2],
         "team/limit" => &RESOLVERS[3],
         _ => &RESOLVERS[4],
     };
-    let is_v2 = draws.chance(0.5);
+    let is_v2 = rng.chance(0.5);
     let request = [
         field(1, query.flag.as_bytes()),
         field(2, &encode_struct(&query.context)),

@@ -15,7 +15,7 @@ use holdfast_harness::{
     expect::{Checked, expect_equal, require},
     rest::{RestClient, expect_fields},
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use http::Method;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,7 +34,7 @@ pub(super) async fn show(
         .get(format!("/v1/flags/definition?set={name}{query}"))
         .await?;
     let number = version.unwrap_or(set.version());
-    let Some(version) = set.kept(number) else {
+    let Some(version) = set.retained(number) else {
         return response.expect(Err(ProblemKind::NotFound)).map(drop);
     };
 
@@ -62,15 +62,15 @@ pub(super) fn expect_content(subject: &str, expected: &Content, reply: &Value) -
 pub(super) async fn history(client: &RestClient, name: &str, set: &Set, limit: u64) -> Checked {
     let target = format!("/v1/flags/history?set={name}&limit={limit}");
     let listed = client.list(&target, "versions").await?;
-    let kept = set.versions.iter().enumerate().rev().take(LIMIT as usize);
+    let retained = set.versions.iter().enumerate().rev().take(LIMIT as usize);
     expect_equal(
         "recall",
         format!("the number of versions of `{name}`"),
-        kept.len(),
+        retained.len(),
         listed.len(),
     )?;
 
-    for ((index, version), actual) in kept.zip(&listed) {
+    for ((index, version), actual) in retained.zip(&listed) {
         let expected =
             json!({"version": index + 1, "author": version.author, "note": version.note});
         expect_fields(
@@ -126,9 +126,9 @@ pub(super) async fn diff(
     name: &str,
     set: &Set,
     new: &Content,
-    draws: &mut Draws,
+    rng: &mut SeededRng,
 ) -> Checked {
-    let contexts = Vec::from_iter((0..draws.range(0, 10)).map(|_| generate::context(draws)));
+    let contexts = Vec::from_iter((0..rng.range(0, 10)).map(|_| generate::context(rng)));
     let body = json!({"set": name, "definition": definition(new), "contexts": contexts});
     let call = Call::new(Method::POST, "/v1/flags/diff", Effect::Read).json(&body);
     expect_difference(set, new, &contexts, &client.send(&call).await?.body()?)

@@ -22,13 +22,13 @@ use futures_util::future::{LocalBoxFuture, join_all};
 use holdfast_flags_service::Mutant;
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
-    expect::Checked, record::own_bug, zoo,
+    expect::Checked, planted_bugs, record::own_bug,
 };
 use holdfast_host::Host;
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_runtime::{Catalog, ServiceList, catalog};
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
     plan::{FaultKind, FaultPlan, Target},
 };
@@ -145,11 +145,11 @@ impl Scenario for Flags {
 fn plan(seed: u64) -> FaultPlan {
     let mut plan = cluster::faults(seed, &cluster::menu(NAME, 30 * SECOND, 40 * SECOND));
     // A node can serve stale flags only if it is cut off from its peers for longer than the staleness bound.
-    let mut draws = Draws::new(seed, Domain::Workload, ENTITY + 3);
-    if plan.nodes > 1 && plan.horizon_ns > 20 * SECOND && draws.chance(0.6) {
-        let at = draws.range(3 * SECOND, plan.horizon_ns - 10 * SECOND);
-        let until = at + draws.range(4 * SECOND, 10 * SECOND);
-        let side = vec![Target::Node(draws.range(0, plan.nodes.into()) as u32)];
+    let mut rng = SeededRng::new(seed, Domain::Workload, ENTITY + 3);
+    if plan.nodes > 1 && plan.horizon_ns > 20 * SECOND && rng.chance(0.6) {
+        let at = rng.range(3 * SECOND, plan.horizon_ns - 10 * SECOND);
+        let until = at + rng.range(4 * SECOND, 10 * SECOND);
+        let side = vec![Target::Node(rng.range(0, plan.nodes.into()) as u32)];
         plan.add(at, Some(until), FaultKind::Partition { side });
     }
     plan

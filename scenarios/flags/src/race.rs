@@ -12,7 +12,7 @@ use holdfast_harness::{
     rest::{RestClient, command},
 };
 use holdfast_host::Host;
-use holdfast_sim::{draw::Draws, full::World};
+use holdfast_sim::{draw::SeededRng, full::World};
 use http::Method;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -26,18 +26,18 @@ pub(super) async fn run(world: World, host: Host, name: String) -> Checked<u64> 
     let client = RestClient::new(&world, &host, User::Writer.key(&world));
     let mut steps = world.steps(100..1_200);
     let mut count = 0;
-    while let Some(mut draws) = steps.next().await {
+    while let Some(mut rng) = steps.next().await {
         let key = format!("flags-{name}-{}", steps.number());
         let base = show(&client, "").await?["version"].as_u64().unwrap_or(0);
         let tick = (world.now().as_millis() as u64).next_multiple_of(TICK_MS);
         world
-            .sleep_until(Duration::from_millis(tick + draws.range(0, 5)))
+            .sleep_until(Duration::from_millis(tick + rng.range(0, 5)))
             .await;
 
-        if base == 0 || draws.chance(0.4) {
+        if base == 0 || rng.chance(0.4) {
             apply(&client, &key, base).await?;
         } else {
-            switch(&client, &key, &mut draws).await?;
+            switch(&client, &key, &mut rng).await?;
         }
         count += 1;
     }
@@ -85,9 +85,9 @@ async fn apply(client: &RestClient, key: &str, base: u64) -> Checked {
     expect_content(&format!("version {version} of `{SET}`"), &content, &next)
 }
 
-async fn switch(client: &RestClient, key: &str, draws: &mut Draws) -> Checked {
-    let flag = draws.pick(&FLAGS);
-    let is_on = draws.chance(0.3);
+async fn switch(client: &RestClient, key: &str, rng: &mut SeededRng) -> Checked {
+    let flag = rng.pick(&FLAGS);
+    let is_on = rng.chance(0.3);
     let target = format!("/v1/flags/{}/{flag}", if is_on { "on" } else { "off" });
     let call = command(Method::POST, target, key).json(&json!({ "set": SET }));
     // The server repeats a switch that meets a concurrent change, so it is never rejected here.

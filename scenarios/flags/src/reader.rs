@@ -18,7 +18,7 @@ use holdfast_harness::{
     rest::expect_fields,
 };
 use holdfast_host::Host;
-use holdfast_sim::{check::Violation, draw::Draws, full::World};
+use holdfast_sim::{check::Violation, draw::SeededRng, full::World};
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, time::Duration};
 use url::form_urlencoded::byte_serialize;
@@ -72,13 +72,13 @@ impl Reader {
         let world = self.client.world.clone();
         let mut steps = world.steps(5..350).until(world.horizon() + 2 * FRESH);
         let mut count = 0;
-        while let Some(mut draws) = steps.next().await {
-            let node = draws.range(0, world.plan().nodes.into()) as u32;
-            let mut set = draws.pick(&super::SETS).to_string();
+        while let Some(mut rng) = steps.next().await {
+            let node = rng.range(0, world.plan().nodes.into()) as u32;
+            let mut set = rng.pick(&super::SETS).to_string();
             while self.sets.get(&set).is_frozen {
                 set.push('_');
             }
-            if !self.read(&mut draws, &set, node).await? {
+            if !self.read(&mut rng, &set, node).await? {
                 world.mark("flag-unanswered");
             }
             count += 1;
@@ -87,34 +87,32 @@ impl Reader {
     }
 
     /// Makes one read and checks it. Returns whether the node responded.
-    pub async fn read(&mut self, draws: &mut Draws, set: &str, node: u32) -> Checked<bool> {
+    pub async fn read(&mut self, rng: &mut SeededRng, set: &str, node: u32) -> Checked<bool> {
         self.client.node = node;
         let sent_at = self.client.world.now();
         let mut query = Query {
             set: set.to_owned(),
-            flag: draws.pick::<&str>(&FLAGS),
-            context: generate::context(draws),
+            flag: rng.pick::<&str>(&FLAGS),
+            context: generate::context(rng),
             samples: Vec::new(),
         };
-        let route = draws.range(0, 20);
+        let route = rng.range(0, 20);
         if route >= 16 {
-            query
-                .samples
-                .extend((0..5).map(|_| generate::context(draws)));
+            query.samples.extend((0..5).map(|_| generate::context(rng)));
         }
         let acknowledged = self.sets.get(set).acknowledged_by(sent_at);
         // A version that does not exist yet must not be served either.
-        let at_least = (route < 4).then(|| acknowledged + u64::from(draws.chance(0.1)));
+        let at_least = (route < 4).then(|| acknowledged + u64::from(rng.chance(0.1)));
 
         let observation = match route {
-            0..6 => self.evaluate(draws, query, at_least).await,
+            0..6 => self.evaluate(rng, query, at_least).await,
             6 | 7 => self.ofrep(query).await,
             8..11 => self.ofrep_bulk(query).await,
-            11 => self.describe(draws, query).await,
-            12..15 => grpc::resolve(&self.client, draws, query).await,
+            11 => self.describe(rng, query).await,
+            12..15 => grpc::resolve(&self.client, rng, query).await,
             15 => grpc::resolve_all(&self.client, query).await,
             16 => grpc::fetch(&self.client, query).await,
-            _ => self.export(draws, query).await,
+            _ => self.export(rng, query).await,
         };
         let Some(observation) = observation else {
             return Ok(false);
@@ -181,14 +179,14 @@ impl Reader {
 
     async fn evaluate(
         &self,
-        draws: &mut Draws,
+        rng: &mut SeededRng,
         mut query: Query,
         at_least: Option<u64>,
     ) -> Option<Observation> {
-        let operation = draws.pick(&["evaluate", "evaluate", "explain"]);
-        let is_irregular = draws.chance(0.3);
+        let operation = rng.pick(&["evaluate", "evaluate", "explain"]);
+        let is_irregular = rng.chance(0.3);
         if is_irregular {
-            query.context = generate::irregular_context(draws);
+            query.context = generate::irregular_context(rng);
         }
         let context = String::from_iter(byte_serialize(query.context.to_string().as_bytes()));
         let context = context.replace('+', "%20");
@@ -279,16 +277,16 @@ impl Reader {
         }))
     }
 
-    async fn describe(&self, draws: &mut Draws, query: Query) -> Option<Observation> {
-        if draws.chance(0.2) {
-            let path = draws.pick(&["/api/client/register", "/api/client/metrics"]);
+    async fn describe(&self, rng: &mut SeededRng, query: Query) -> Option<Observation> {
+        if rng.chance(0.2) {
+            let path = rng.pick(&["/api/client/register", "/api/client/metrics"]);
             let body = json!({"appName": "shop"});
             let status = self.client.http(path, &[], Some(&body)).await?.status;
             return Some(Observation::new(None, move |_| {
                 expect_status(path, 202, status)
             }));
         }
-        if draws.chance(0.5) {
+        if rng.chance(0.5) {
             let target = format!("/v1/flags/clients?set={}", query.set);
             let response = self.client.http(&target, &[], None).await?;
             return Some(Observation::of_set(None, response, exports::check_withheld));
@@ -322,9 +320,9 @@ impl Reader {
         }))
     }
 
-    async fn export(&mut self, draws: &mut Draws, query: Query) -> Option<Observation> {
+    async fn export(&mut self, rng: &mut SeededRng, query: Query) -> Option<Observation> {
         let set = &query.set;
-        let (library, prefix, target) = match draws.range(0, 6) {
+        let (library, prefix, target) = match rng.range(0, 6) {
             0..3 => (Format::GrowthBook, "", format!("/api/features/{set}")),
             3 => (
                 Format::Unleash,

@@ -3,7 +3,7 @@
 use holdfast_api::ApiKey;
 use holdfast_runtime::NodeConfig;
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
 };
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
@@ -19,8 +19,8 @@ pub(super) enum User {
 }
 
 pub(super) fn has_keys(world: &World) -> bool {
-    let mut draws = Draws::new(world.plan().seed, Domain::Workload, AUTHENTICATION);
-    !world.is_shared_by_workloads() && draws.chance(0.75)
+    let mut rng = SeededRng::new(world.plan().seed, Domain::Workload, AUTHENTICATION);
+    !world.is_shared_by_workloads() && rng.chance(0.75)
 }
 
 pub(super) fn require_keys(config: &mut NodeConfig) {

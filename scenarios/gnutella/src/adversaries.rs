@@ -11,7 +11,7 @@ use holdfast_gnutella::{
     wire::{self, Extensions, HEADER_BYTES, Header, HitFile, Query, QueryHit, kind},
 };
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     overlay::{Chance, End},
 };
 
@@ -62,13 +62,13 @@ impl World {
             .iter()
             .filter_map(|peer| node.end_of(peer.link))
             .collect();
-        let mut draws = Draws::new(self.seed ^ now, Domain::Workload, index.into());
-        let mut chance = Chance::new(draws.bits(), index, 1);
+        let mut rng = SeededRng::new(self.seed ^ now, Domain::Workload, index.into());
+        let mut chance = Chance::new(rng.bits(), index, 1);
         for end in ends {
             let mut header = |kind| Header::direct(Guid::random(&mut chance), kind);
             let bytes = match adversary {
                 Adversary::Spammer => {
-                    let hashes = (0..2 << config.table_bits).map(|_| draws.bits() as u32);
+                    let hashes = (0..2 << config.table_bits).map(|_| rng.bits() as u32);
                     let parts =
                         qrp::patch(None, &Table::new(config.table_bits, hashes), Width::Flips);
                     let parts = [qrp::reset(config.table_bits)].into_iter().chain(parts);
@@ -81,13 +81,13 @@ impl World {
                     let hops = if config.role == Role::Leaf {
                         0
                     } else {
-                        draws.range(1, 3) as u8
+                        rng.range(1, 3) as u8
                     };
                     let (kind, ttl) = (
-                        *draws.pick(&[kind::QUERY, kind::QUERY, kind::QUERY, kind::PING]),
-                        draws.range(1, 20) as u8,
+                        *rng.pick(&[kind::QUERY, kind::QUERY, kind::QUERY, kind::PING]),
+                        rng.range(1, 20) as u8,
                     );
-                    let text = format!("flood{}", draws.range(0, 1_000));
+                    let text = format!("flood{}", rng.range(0, 1_000));
                     Header {
                         ttl,
                         hops,
@@ -95,7 +95,7 @@ impl World {
                     }
                     .message(&query(text.as_bytes()))
                 }
-                Adversary::Babbler => babble(header(0), &mut draws),
+                Adversary::Babbler => babble(header(0), &mut rng),
             };
             self.write(end, &bytes);
         }
@@ -147,7 +147,7 @@ impl World {
 }
 
 /// Returns a message of a random type with a random payload, sometimes with one corrupt byte at a random offset.
-fn babble(header: Header, draws: &mut Draws) -> Vec<u8> {
+fn babble(header: Header, rng: &mut SeededRng) -> Vec<u8> {
     let kinds = [
         kind::PING,
         kind::PONG,
@@ -158,14 +158,14 @@ fn babble(header: Header, draws: &mut Draws) -> Vec<u8> {
         kind::HIT,
         0x99,
     ];
-    let length = draws.magnitude(1, 300) - 1;
+    let length = rng.magnitude(1, 300) - 1;
     let payload: Vec<u8> = (0..length)
-        .map(|_| (draws.bits() >> draws.range(56, 64)) as u8)
+        .map(|_| (rng.bits() >> rng.range(56, 64)) as u8)
         .collect();
     let (kind, ttl, hops) = (
-        *draws.pick(&kinds),
-        draws.magnitude(1, 256) - 1,
-        draws.magnitude(1, 256) - 1,
+        *rng.pick(&kinds),
+        rng.magnitude(1, 256) - 1,
+        rng.magnitude(1, 256) - 1,
     );
     let mut bytes = Header {
         kind,
@@ -174,9 +174,9 @@ fn babble(header: Header, draws: &mut Draws) -> Vec<u8> {
         ..header
     }
     .message(&payload);
-    if draws.chance(0.2) {
-        let place = draws.range(0, bytes.len() as u64) as usize;
-        bytes[place] = draws.bits() as u8;
+    if rng.chance(0.2) {
+        let offset = rng.range(0, bytes.len() as u64) as usize;
+        bytes[offset] = rng.bits() as u8;
     }
     bytes
 }

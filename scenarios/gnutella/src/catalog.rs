@@ -7,7 +7,7 @@
 //! - The words in names follow Zipf's law with exponent 1, and rare words are longer.
 
 use holdfast_gnutella::{Library, Sha1, SharedFile};
-use holdfast_sim::draw::{Domain, Draws};
+use holdfast_sim::draw::{Domain, SeededRng};
 use std::sync::Arc;
 
 /// The number of titles in the catalog per network node.
@@ -40,21 +40,21 @@ pub(crate) struct Catalog {
     seed: u64,
     titles: Vec<Option<Arc<SharedFile>>>,
     /// The maximum number of files per node.
-    most_files: u64,
+    max_files: u64,
 }
 
 impl Catalog {
-    pub fn new(seed: u64, nodes: u32, most_files: u64) -> Catalog {
+    pub fn new(seed: u64, nodes: u32, max_files: u64) -> Catalog {
         Catalog {
             seed,
             titles: vec![None; (u64::from(nodes) * TITLES_A_NODE) as usize],
-            most_files,
+            max_files,
         }
     }
 
-    fn draw_title(&mut self, draws: &mut Draws) -> Arc<SharedFile> {
+    fn draw_title(&mut self, rng: &mut SeededRng) -> Arc<SharedFile> {
         // The fifth power of a uniform random value follows Zipf's law with exponent 0.8.
-        let even = draws.unit();
+        let even = rng.unit();
         let rank = (even * even * even * even * even * self.titles.len() as f64) as u64;
         let seed = self.seed;
         self.titles[rank as usize]
@@ -63,15 +63,15 @@ impl Catalog {
     }
 
     /// Generates one node's files at random.
-    pub fn library(&mut self, draws: &mut Draws) -> Library {
-        let count = match draws.range(0, 100) {
+    pub fn library(&mut self, rng: &mut SeededRng) -> Library {
+        let count = match rng.range(0, 100) {
             0..25 => 0,
-            25..75 => draws.magnitude(5, 100),
-            75..93 => draws.magnitude(100, 1_000),
-            _ => draws.magnitude(1_000, 4_000),
+            25..75 => rng.magnitude(5, 100),
+            75..93 => rng.magnitude(100, 1_000),
+            _ => rng.magnitude(1_000, 4_000),
         };
-        let mut files: Vec<_> = (0..count.min(self.most_files))
-            .map(|_| self.draw_title(draws))
+        let mut files: Vec<_> = (0..count.min(self.max_files))
+            .map(|_| self.draw_title(rng))
             .collect();
         files.sort_unstable_by_key(|file| file.sha1);
         files.dedup_by_key(|file| file.sha1);
@@ -79,27 +79,27 @@ impl Catalog {
     }
 
     /// Generates a query: one to three words of a random title, possibly one that no node shares.
-    pub fn question(&mut self, draws: &mut Draws) -> String {
-        let title = self.draw_title(draws);
+    pub fn question(&mut self, rng: &mut SeededRng) -> String {
+        let title = self.draw_title(rng);
         let mut words: Vec<&str> = title
             .name
             .split([' ', '-', '.'])
             .filter(|word| !word.is_empty())
             .collect();
         words.pop();
-        draws.shuffle(&mut words);
-        words.truncate(*draws.pick(&[1, 2, 2, 3, 3]));
+        rng.shuffle(&mut words);
+        words.truncate(*rng.pick(&[1, 2, 2, 3, 3]));
         words.join(" ")
     }
 }
 
 /// Returns a title: two words for its author, and one to four of its own.
 fn title(seed: u64, rank: u64) -> SharedFile {
-    let mut author = Draws::new(seed, Domain::Scenario, rank / TITLES_AN_AUTHOR * 2);
-    let mut own = Draws::new(seed, Domain::Scenario, rank * 2 + 1);
-    let words = |draws: &mut Draws, count| {
+    let mut author = SeededRng::new(seed, Domain::Scenario, rank / TITLES_AN_AUTHOR * 2);
+    let mut own = SeededRng::new(seed, Domain::Scenario, rank * 2 + 1);
+    let words = |rng: &mut SeededRng, count| {
         let words: Vec<String> = (0..count)
-            .map(|_| word(draws.magnitude(1, VOCABULARY)))
+            .map(|_| word(rng.magnitude(1, VOCABULARY)))
             .collect();
         words.join(" ")
     };

@@ -2,10 +2,10 @@
 
 use crate::{
     MILLISECOND, MINUTE, dht, oracle,
-    society::{Inquiry, Makeup, Society},
+    workload::{Inquiry, Makeup, Workload},
 };
-use holdfast_gnutella::{Rate, SECOND, Strategy, USUAL_RESULTS, Wanted};
-use holdfast_record::comparison::{Answer, Comparison, Way};
+use holdfast_gnutella::{Rate, SECOND, SearchCriteria, Strategy, USUAL_RESULTS};
+use holdfast_record::comparison::{Comparison, SearchOutcome, Way};
 
 /// The interval between the starts of two queries.
 const SPACING: u64 = 200 * MILLISECOND;
@@ -39,12 +39,12 @@ pub const WAYS: [(Strategy, &str, &str); 4] = [
 /// A query and the node that issues it. Each node issues at most one.
 pub(crate) struct Question {
     pub requester: u32,
-    pub wanted: Wanted,
+    pub criteria: SearchCriteria,
 }
 
 /// A network without churn, and its queries.
 pub struct Stage {
-    society: Society,
+    workload: Workload,
     questions: Vec<Question>,
     /// The results so far.
     pub comparison: Comparison,
@@ -61,24 +61,24 @@ impl Stage {
         let unlimited = Rate { every: 0, burst: 1 };
         (makeup.config.relayed_queries, makeup.config.output) = ([unlimited; 3], unlimited);
         makeup.config.mix_period = 1_000_000 * MINUTE;
-        let mut society = Society::new(seed, makeup);
-        society.grow();
+        let mut workload = Workload::new(seed, makeup);
+        workload.grow();
         let mut requesters: Vec<u32> = (0..nodes).collect();
-        society.draws.shuffle(&mut requesters);
-        let Society {
+        workload.rng.shuffle(&mut requesters);
+        let Workload {
             catalog,
-            draws,
+            rng,
             world,
             ultrapeers,
             ..
-        } = &mut society;
+        } = &mut workload;
         let question = |requester: &u32| Question {
             requester: *requester,
-            wanted: Wanted::words(catalog.question(draws)),
+            criteria: SearchCriteria::words(catalog.question(rng)),
         };
         let questions: Vec<Question> = requesters[..questions].iter().map(question).collect();
         let copies = |question: &Question| {
-            oracle::copies(world, &question.wanted, usize::MAX, |node, _| {
+            oracle::copies(world, &question.criteria, usize::MAX, |node, _| {
                 node != question.requester
             }) as u32
         };
@@ -100,7 +100,7 @@ impl Stage {
             ways: Vec::new(),
         };
         Stage {
-            society,
+            workload,
             questions,
             comparison,
         }
@@ -108,38 +108,41 @@ impl Stage {
 
     /// Runs all queries with one of the [`WAYS`].
     pub fn ask(&mut self, (strategy, name, about): (Strategy, &str, &str)) {
-        let society = &mut self.society;
-        for node in 0..society.makeup.nodes {
-            society
+        let workload = &mut self.workload;
+        for node in 0..workload.makeup.nodes {
+            workload
                 .world
                 .act(node, |servent, _| servent.set_strategy(strategy));
         }
-        let (began, first) = (society.world.now(), society.world.meter.costs.len());
-        let mut answers = vec![Answer::default(); self.questions.len()];
+        let (began, first) = (workload.world.now(), workload.world.meter.costs.len());
+        let mut outcomes = vec![SearchOutcome::default(); self.questions.len()];
         let mut waiting = self.questions.iter().enumerate().peekable();
-        while waiting.peek().is_some() || !society.running.is_empty() {
+        while waiting.peek().is_some() || !workload.running.is_empty() {
             if let Some((number, question)) = waiting
-                .next_if(|(number, _)| began + *number as u64 * SPACING <= society.world.now())
+                .next_if(|(number, _)| began + *number as u64 * SPACING <= workload.world.now())
             {
-                society.world.meter.follow(question.requester);
-                society.ask(number, question.requester, question.wanted.clone());
+                workload.world.meter.follow(question.requester);
+                workload.search(number, question.requester, question.criteria.clone());
             }
-            society.step();
-            society
+            workload.step();
+            workload
                 .ended
                 .iter()
-                .for_each(|inquiry| answers[inquiry.number] = answer(inquiry));
+                .for_each(|inquiry| outcomes[inquiry.number] = outcome(inquiry));
         }
         // Hits that arrive after their search has ended also count towards its cost.
-        society.run_until(society.world.now() + 5 * SECOND);
-        for (answer, cost) in answers.iter_mut().zip(&society.world.meter.costs[first..]) {
-            (answer.queries, answer.replies) = (cost.queries, cost.replies);
+        workload.run_until(workload.world.now() + 5 * SECOND);
+        for (outcome, cost) in outcomes
+            .iter_mut()
+            .zip(&workload.world.meter.costs[first..])
+        {
+            (outcome.queries, outcome.replies) = (cost.queries, cost.replies);
         }
         self.comparison.ways.push(Way {
             name: name.to_owned(),
             about: about.to_owned(),
             upkeep: 0.0,
-            answers,
+            answers: outcomes,
         });
     }
 
@@ -147,35 +150,36 @@ impl Stage {
     pub fn ask_dht(&mut self) {
         self.comparison
             .ways
-            .push(dht::way(&self.society, &self.questions));
+            .push(dht::measure_strategy(&self.workload, &self.questions));
     }
 
     /// Runs a churn phase and adds the cost of routing table maintenance to the strategies that use the tables.
     pub fn finish(mut self) -> Comparison {
-        let society = &mut self.society;
-        let before = society.world.meter.tables;
-        society.set_churn(Some(crate::hour::SESSION));
-        society.run_until(society.world.now() + CHURN_TIME);
-        let hourly = (society.world.meter.tables - before) * 60 * MINUTE / CHURN_TIME;
-        let is_routed = |way: &&mut Way| WAYS[2..].iter().any(|(_, name, _)| *name == way.name);
-        for way in self.comparison.ways.iter_mut().filter(is_routed) {
-            way.upkeep = hourly as f64 / f64::from(society.makeup.nodes);
+        let workload = &mut self.workload;
+        let before = workload.world.meter.tables;
+        workload.set_churn(Some(crate::hour::SESSION));
+        workload.run_until(workload.world.now() + CHURN_TIME);
+        let hourly = (workload.world.meter.tables - before) * 60 * MINUTE / CHURN_TIME;
+        let is_routed =
+            |strategy: &&mut Way| WAYS[2..].iter().any(|(_, name, _)| *name == strategy.name);
+        for strategy in self.comparison.ways.iter_mut().filter(is_routed) {
+            strategy.upkeep = hourly as f64 / f64::from(workload.makeup.nodes);
         }
         self.comparison
     }
 }
 
-fn answer(inquiry: &Inquiry) -> Answer {
+fn outcome(inquiry: &Inquiry) -> SearchOutcome {
     let after = |(at, _): &(u64, _)| ((at - inquiry.began) / MILLISECOND) as u32;
     let (first, enough) = (
         inquiry.found.first(),
-        inquiry.found.get(usize::from(inquiry.wanted.results) - 1),
+        inquiry.found.get(usize::from(inquiry.criteria.results) - 1),
     );
-    Answer {
+    SearchOutcome {
         results: inquiry.found.len() as u32,
         hops: first.map(|(_, file)| file.source.hops.into()),
         first_ms: first.map(after),
         enough_ms: enough.or(inquiry.found.last()).map(after),
-        ..Answer::default()
+        ..SearchOutcome::default()
     }
 }

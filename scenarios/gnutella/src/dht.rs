@@ -4,10 +4,10 @@
 //! eMule's Kad does, and then queries the holders directly. Lookups and announcements run on the production DHT core.
 //! The direct queries are computed rather than simulated: one request, plus one response if the holder has a match.
 
-use crate::{MILLISECOND, compare::Question, oracle, society::Society};
-use holdfast_gnutella::{SECOND, Wanted};
+use crate::{MILLISECOND, compare::Question, oracle, workload::Workload};
+use holdfast_gnutella::{SECOND, SearchCriteria};
 use holdfast_kademlia::{Config, Event, Id, Request};
-use holdfast_record::comparison::{Answer, Way};
+use holdfast_record::comparison::{SearchOutcome, Way};
 use holdfast_sim::{
     draw::name_hash,
     overlay::{Chance, Honest, Ids, Overlay, Setup},
@@ -19,7 +19,7 @@ use std::{
 };
 
 /// The maximum number of holders that announce one keyword here. A DHT node stores no more than this.
-const KEPT_HOLDERS: usize = 500;
+const MAX_HOLDERS: usize = 500;
 /// The number of announcements per node, keyword and hour.
 const ANNOUNCEMENTS_AN_HOUR: f64 = 2.0;
 /// The number of holders queried at a time.
@@ -28,8 +28,8 @@ const BATCH: usize = 32;
 const ABOUT: &str = "Each node announces each of its keywords in the DHT twice an hour. The searching node looks up the longest keyword, \
  gets up to 500 providers, and sends the full query to 32 of them at a time.";
 
-fn longest(wanted: &Wanted) -> &str {
-    wanted
+fn longest(criteria: &SearchCriteria) -> &str {
+    criteria
         .words
         .split(' ')
         .max_by_key(|word| word.len())
@@ -40,19 +40,19 @@ fn key(word: &str) -> Id {
     Id::random(&mut Chance::new(name_hash(word), 0, 0))
 }
 
-pub(crate) fn way(society: &Society, questions: &[Question]) -> Way {
-    let (world, nodes) = (&society.world, society.makeup.nodes);
+pub(crate) fn measure_strategy(workload: &Workload, questions: &[Question]) -> Way {
+    let (world, nodes) = (&workload.world, workload.makeup.nodes);
     let setup = Setup {
         seed: world.seed,
         config: Arc::new(Config::default()),
-        links: society.makeup.links,
+        links: workload.makeup.links,
         ids: Ids::Random,
         network_bits: 0,
     };
     let mut overlay = Overlay::new(setup, Honest, ());
     overlay.add_many(nodes);
     overlay.fill_tables();
-    let per_announcement = announce(&mut overlay, society, questions);
+    let per_announcement = announce(&mut overlay, workload, questions);
     let words = |files: &[Arc<holdfast_gnutella::SharedFile>]| {
         let words = files
             .iter()
@@ -70,33 +70,33 @@ pub(crate) fn way(society: &Society, questions: &[Question]) -> Way {
         name: "Kademlia".to_owned(),
         about: ABOUT.to_owned(),
         upkeep: all_words as f64 / f64::from(nodes) * per_announcement * ANNOUNCEMENTS_AN_HOUR,
-        answers: look_up(&mut overlay, society, questions),
+        answers: look_up(&mut overlay, workload, questions),
     }
 }
 
 /// Announces the keywords that will be looked up. Returns the mean number of messages per announcement.
-fn announce(overlay: &mut Overlay, society: &Society, questions: &[Question]) -> f64 {
+fn announce(overlay: &mut Overlay, workload: &Workload, questions: &[Question]) -> f64 {
     let words: BTreeSet<&str> = questions
         .iter()
-        .map(|question| longest(&question.wanted))
+        .map(|question| longest(&question.criteria))
         .collect();
     let mut all = Vec::new();
     for word in words {
-        let keywords = oracle::keywords(&Wanted::words(word));
-        let holders = society
+        let keywords = oracle::keywords(&SearchCriteria::words(word));
+        let holders = workload
             .world
             .honest()
             .filter(|(_, node)| !node.servent.library().search(&keywords, 1).is_empty());
         let mut holders: Vec<u32> = holders.map(|(node, _)| node).collect();
-        society.draws.clone().shuffle(&mut holders);
+        workload.rng.clone().shuffle(&mut holders);
         all.extend(
             holders
                 .into_iter()
-                .take(KEPT_HOLDERS)
+                .take(MAX_HOLDERS)
                 .map(|node| (node, key(word))),
         );
     }
-    society.draws.clone().shuffle(&mut all);
+    workload.rng.clone().shuffle(&mut all);
     let (mut messages, mut count) = (0, 0_u32);
     // All announcements must be made before the first one expires.
     let pause = 600 * SECOND / all.len().max(1) as u64;
@@ -110,8 +110,8 @@ fn announce(overlay: &mut Overlay, society: &Society, questions: &[Question]) ->
             },
         );
         overlay.run_until(overlay.now() + pause);
-        for told in overlay.take_told() {
-            if let Event::Finished(finished) = told.event
+        for ended in overlay.take_events() {
+            if let Event::Finished(finished) = ended.event
                 && finished.stored > 0
             {
                 messages +=
@@ -124,11 +124,15 @@ fn announce(overlay: &mut Overlay, society: &Society, questions: &[Question]) ->
     messages as f64 / f64::from(count.max(1))
 }
 
-fn look_up(overlay: &mut Overlay, society: &Society, questions: &[Question]) -> Vec<Answer> {
+fn look_up(
+    overlay: &mut Overlay,
+    workload: &Workload,
+    questions: &[Question],
+) -> Vec<SearchOutcome> {
     let mut lookups = BTreeMap::new();
     for (number, question) in questions.iter().enumerate() {
         let request = Request::GetPeers {
-            info_hash: key(longest(&question.wanted)),
+            info_hash: key(longest(&question.criteria)),
             no_seeds: false,
         };
         if let Some(Ok(lookup)) = overlay.look_up(question.requester, request) {
@@ -137,49 +141,54 @@ fn look_up(overlay: &mut Overlay, society: &Society, questions: &[Question]) -> 
         overlay.run_until(overlay.now() + 50 * MILLISECOND);
     }
     overlay.run_until(overlay.now() + 30 * SECOND);
-    let mut answers = vec![Answer::default(); questions.len()];
-    for told in overlay.take_told() {
-        match told.event {
+    let mut outcomes = vec![SearchOutcome::default(); questions.len()];
+    for ended in overlay.take_events() {
+        match ended.event {
             Event::Peers { lookup, peers } => {
                 let index = |peer| match peer {
                     SocketAddr::V4(peer) => overlay.addresses().index(peer),
                     SocketAddr::V6(_) => None,
                 };
-                if let Some((_, holders)) = lookups.get_mut(&(told.node, lookup)) {
+                if let Some((_, holders)) = lookups.get_mut(&(ended.node, lookup)) {
                     holders.extend(
                         peers
                             .into_iter()
                             .filter_map(index)
-                            .filter(|holder| *holder != told.node),
+                            .filter(|holder| *holder != ended.node),
                     );
                 }
             }
             Event::Finished(finished) => {
-                if let Some((number, holders)) = lookups.remove(&(told.node, finished.lookup)) {
-                    let mut answer =
-                        ask_holders(society, &questions[number], &holders, finished.took);
-                    answer.queries += finished.steps.len() as u32;
-                    answer.replies += finished.replies;
-                    answer.hops = answer.first_ms.map(|_| finished.hops + 1);
-                    answers[number] = answer;
+                if let Some((number, holders)) = lookups.remove(&(ended.node, finished.lookup)) {
+                    let mut outcome =
+                        query_holders(workload, &questions[number], &holders, finished.took);
+                    outcome.queries += finished.steps.len() as u32;
+                    outcome.replies += finished.replies;
+                    outcome.hops = outcome.first_ms.map(|_| finished.hops + 1);
+                    outcomes[number] = outcome;
                 }
             }
             _ => {}
         }
     }
-    answers
+    outcomes
 }
 
 /// Queries holders, starting at time `now`, until there are enough results.
-fn ask_holders(society: &Society, question: &Question, holders: &[u32], mut now: u64) -> Answer {
-    let (world, links) = (&society.world, society.makeup.links);
-    let (keywords, wanted) = (
-        oracle::keywords(&question.wanted),
-        u32::from(question.wanted.results),
+fn query_holders(
+    workload: &Workload,
+    question: &Question,
+    holders: &[u32],
+    mut now: u64,
+) -> SearchOutcome {
+    let (world, links) = (&workload.world, workload.makeup.links);
+    let (keywords, needed) = (
+        oracle::keywords(&question.criteria),
+        u32::from(question.criteria.results),
     );
-    let mut answer = Answer::default();
+    let mut outcome = SearchOutcome::default();
     for batch in holders.chunks(BATCH) {
-        if answer.results >= wanted {
+        if outcome.results >= needed {
             break;
         }
         let mut batch: Vec<(u64, u32)> = batch
@@ -196,23 +205,23 @@ fn ask_holders(society: &Society, question: &Question, holders: &[u32], mut now:
             let results = world.node(*holder).map_or(0, |node| {
                 node.servent
                     .library()
-                    .search(&keywords, oracle::ANSWER_FILES)
+                    .search(&keywords, oracle::MAX_RESPONSE_FILES)
                     .len()
             });
-            answer.queries += 1;
+            outcome.queries += 1;
             if results > 0 {
                 let at = Some(((now + round_trip) / MILLISECOND) as u32);
-                answer.replies += 1;
-                answer.first_ms = answer.first_ms.or(at);
-                answer.enough_ms = if answer.results < wanted {
+                outcome.replies += 1;
+                outcome.first_ms = outcome.first_ms.or(at);
+                outcome.enough_ms = if outcome.results < needed {
                     at
                 } else {
-                    answer.enough_ms
+                    outcome.enough_ms
                 };
-                answer.results += results as u32;
+                outcome.results += results as u32;
             }
         }
         now += batch.last().map_or(0, |(round_trip, _)| *round_trip);
     }
-    answer
+    outcome
 }

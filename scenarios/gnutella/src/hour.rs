@@ -3,9 +3,9 @@
 
 use crate::{
     MINUTE, oracle,
-    society::{Makeup, STEP, Society},
+    workload::{Makeup, STEP, Workload},
 };
-use holdfast_gnutella::{SECOND, Wanted};
+use holdfast_gnutella::{SECOND, SearchCriteria};
 
 /// The median session length of a leaf (Saroiu, Gummadi and Gribble 2002).
 pub(crate) const SESSION: u64 = 60 * MINUTE;
@@ -37,43 +37,44 @@ pub struct Worked {
 
 /// Grows a network and runs the workload for `minutes` minutes.
 pub fn run(seed: u64, nodes: u32, minutes: u64) -> Worked {
-    let mut society = Society::new(seed, Makeup::usual(nodes));
-    society.grow();
-    society.set_churn(Some(SESSION));
+    let mut workload = Workload::new(seed, Makeup::usual(nodes));
+    workload.grow();
+    workload.set_churn(Some(SESSION));
     let mut worked = Worked::default();
     for step in 0..minutes * MINUTE / STEP {
         while worked.questions < step * STEP / SECOND * u64::from(nodes) / 3_600 {
             let (
                 node,
-                Society {
+                Workload {
                     catalog,
-                    draws,
+                    rng,
                     world,
                     ..
                 },
-            ) = (society.anybody(), &mut society);
+            ) = (workload.anybody(), &mut workload);
             let is_sampled = worked.questions % SAMPLED == 0;
             if is_sampled {
                 world.meter.follow(node);
             }
-            let wanted = Wanted::words(catalog.question(draws));
-            if !society.ask(is_sampled.into(), node, wanted) {
-                society.world.meter.unfollow(node);
+            let criteria = SearchCriteria::words(catalog.question(rng));
+            if !workload.search(is_sampled.into(), node, criteria) {
+                workload.world.meter.unfollow(node);
             }
             worked.questions += 1;
         }
-        society.step();
-        for inquiry in society.ended.iter().filter(|inquiry| inquiry.number == 1) {
-            society.world.meter.unfollow(inquiry.node);
-            let enough = inquiry.wanted.results.into();
-            let copies = oracle::copies(&society.world, &inquiry.wanted, enough, |index, node| {
-                index != inquiry.node && node.born + JOINING <= inquiry.began
-            });
+        workload.step();
+        for inquiry in workload.ended.iter().filter(|inquiry| inquiry.number == 1) {
+            workload.world.meter.unfollow(inquiry.node);
+            let enough = inquiry.criteria.results.into();
+            let copies =
+                oracle::copies(&workload.world, &inquiry.criteria, enough, |index, node| {
+                    index != inquiry.node && node.born + JOINING <= inquiry.began
+                });
             worked.answerable += u64::from(copies > 0);
             worked.satisfied += u64::from(copies > 0 && inquiry.found.len() >= copies);
         }
     }
-    let meter = &society.world.meter;
+    let meter = &workload.world.meter;
     let cost: u64 = meter
         .costs
         .iter()
@@ -82,9 +83,9 @@ pub fn run(seed: u64, nodes: u32, minutes: u64) -> Worked {
     Worked {
         messages: meter.messages,
         bytes: meter.bytes,
-        departed: society.departed,
+        departed: workload.departed,
         cost: cost as f64 / meter.costs.len().max(1) as f64,
-        hash: society.world.trace.hash(),
+        hash: workload.world.trace.hash(),
         ..worked
     }
 }

@@ -11,10 +11,10 @@ pub mod hour;
 mod meter;
 mod oracle;
 mod scenario;
-mod society;
 mod tap;
 pub mod trial;
 mod watch;
+mod workload;
 mod world;
 
 pub use scenario::Gnutella;

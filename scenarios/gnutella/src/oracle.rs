@@ -1,14 +1,14 @@
 //! The ground truth about a network: its topology, and the results that a search can reach.
 
 use crate::world::{Node, World};
-use holdfast_gnutella::{Keywords, Role, Wanted};
+use holdfast_gnutella::{Keywords, Role, SearchCriteria};
 use std::collections::BTreeSet;
 
 /// The maximum number of files that one node returns for a search with the default result count.
-pub(crate) const ANSWER_FILES: usize = 64;
+pub(crate) const MAX_RESPONSE_FILES: usize = 64;
 
-pub(crate) fn keywords(wanted: &Wanted) -> Keywords {
-    Keywords::new(&wanted.words, wanted.sha1).expect("a question has words")
+pub(crate) fn keywords(criteria: &SearchCriteria) -> Keywords {
+    Keywords::new(&criteria.words, criteria.sha1).expect("a question has words")
 }
 
 /// Returns the nodes with the given role to which a node has an open link. They may be dead.
@@ -50,7 +50,7 @@ pub(crate) fn ultrapeers_near(world: &World, start: u32, hops: u32) -> BTreeSet<
 
 /// Returns the number of results that a search must get if it runs to completion in a stable network. A leaf may use
 /// any of its ultrapeers, so this is the minimum over them.
-pub(crate) fn reachable_results(world: &World, requester: u32, wanted: &Wanted) -> usize {
+pub(crate) fn reachable_results(world: &World, requester: u32, criteria: &SearchCriteria) -> usize {
     let Some(own) = world.node(requester).map(|node| node.servent.config()) else {
         return 0;
     };
@@ -65,23 +65,28 @@ pub(crate) fn reachable_results(world: &World, requester: u32, wanted: &Wanted) 
         Role::Ultrapeer => vec![requester],
         Role::Leaf => neighbours(world, requester, Role::Ultrapeer),
     };
-    let keywords = keywords(wanted);
+    let keywords = keywords(criteria);
     let results = |start: u32| {
-        let mut asked = ultrapeers_near(world, start, ttl.into());
-        asked.extend(
-            asked
+        let mut queried = ultrapeers_near(world, start, ttl.into());
+        queried.extend(
+            queried
                 .clone()
                 .into_iter()
                 .flat_map(|node| neighbours(world, node, Role::Leaf)),
         );
-        let holders = asked
+        let holders = queried
             .into_iter()
             .filter(|node| *node != requester)
             .filter_map(|node| world.node(node));
         let holders =
             holders.filter(|node| !(own.is_firewalled && node.servent.config().is_firewalled));
         holders
-            .map(|node| node.servent.library().search(&keywords, ANSWER_FILES).len())
+            .map(|node| {
+                node.servent
+                    .library()
+                    .search(&keywords, MAX_RESPONSE_FILES)
+                    .len()
+            })
             .sum()
     };
     starts
@@ -100,11 +105,11 @@ pub(crate) fn reachable_results(world: &World, requester: u32, wanted: &Wanted) 
 /// Counts the files that match a query on the nodes that `is_counted` accepts, up to `enough`.
 pub(crate) fn copies(
     world: &World,
-    wanted: &Wanted,
+    criteria: &SearchCriteria,
     enough: usize,
     is_counted: impl Fn(u32, &Node) -> bool,
 ) -> usize {
-    let (keywords, mut copies) = (keywords(wanted), 0);
+    let (keywords, mut copies) = (keywords(criteria), 0);
     for (_, node) in world
         .honest()
         .filter(|(index, node)| is_counted(*index, node))

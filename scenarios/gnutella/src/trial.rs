@@ -4,14 +4,14 @@ use crate::{
     MILLISECOND, MINUTE,
     adversaries::Adversary,
     oracle::{self, neighbours},
-    society::{Inquiry, Makeup, STEP, Society},
     watch::Watch,
+    workload::{Inquiry, Makeup, STEP, Workload},
     world::Exit,
 };
-use holdfast_gnutella::{Config, Ending, Event, Found, Mutant, Role, SECOND, Wanted};
+use holdfast_gnutella::{Config, Ending, Event, Found, Mutant, Role, SECOND, SearchCriteria};
 use holdfast_sim::{
     check::{Violation, panics::without_panic},
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     overlay::{BEGIN, Links, Script},
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,11 +37,11 @@ pub const MARKS: &[&str] = &[
 /// The time within which a network must heal: the maximum reconnect backoff for a host, plus a few attempts.
 const RECOVERY: u64 = 8 * MINUTE;
 /// The number of searches checked after recovery.
-const JUDGED: usize = 12;
+const CHECKED_SEARCHES: usize = 12;
 /// The timeout for a push.
 const PUSH_TIME: u64 = 3 * SECOND;
 /// The step numbers of the first checked search and of the first search under faults. Faults have the lowest numbers.
-const FIRST_JUDGED_STEP: u32 = 100;
+const FIRST_CHECKED_STEP: u32 = 100;
 const FIRST_SEARCH_STEP: u32 = 1_000;
 
 /// The result of one seed.
@@ -80,11 +80,11 @@ pub fn run_script(
 ) -> Tried {
     let mut makeup = nodes.map_or_else(|| choose(seed), Makeup::usual);
     makeup.config.mutant = mutant;
-    let mut society = Society::new(seed, makeup);
-    society.world.watch = Some(Watch::new());
-    society.world.cuts_writes = nodes.is_none() && society.draws.chance(0.3);
+    let mut workload = Workload::new(seed, makeup);
+    workload.world.watch = Some(Watch::new());
+    workload.world.cuts_writes = nodes.is_none() && workload.rng.chance(0.3);
     let mut trial = Trial {
-        society,
+        workload,
         script,
         next_fault: 0,
         has_all_faults: nodes.is_some(),
@@ -97,9 +97,9 @@ pub fn run_script(
         pushed: Vec::new(),
     };
     let broken = without_panic(|| trial.run()).err();
-    let world = &trial.society.world;
+    let world = &trial.workload.world;
     Tried {
-        nodes: trial.society.makeup.nodes,
+        nodes: trial.workload.makeup.nodes,
         simulated_ns: world.now() - BEGIN,
         messages: world
             .honest()
@@ -121,43 +121,43 @@ pub fn run_script(
 }
 
 fn choose(seed: u64) -> Makeup {
-    let mut draws = Draws::new(seed, Domain::Plan, 0);
-    let ultrapeers = draws.magnitude(3, 48) as u32;
-    let leaves = ultrapeers * draws.magnitude(1, 8) as u32;
-    let uplinks = draws.range(1, 4) as usize;
+    let mut rng = SeededRng::new(seed, Domain::Plan, 0);
+    let ultrapeers = rng.magnitude(3, 48) as u32;
+    let leaves = ultrapeers * rng.magnitude(1, 8) as u32;
+    let uplinks = rng.range(1, 4) as usize;
     let config = Config {
-        ultrapeers: *draws.pick(&[4, 6, 8, 16, 32]),
+        ultrapeers: *rng.pick(&[4, 6, 8, 16, 32]),
         leaves: 4 + 2 * uplinks * (leaves / ultrapeers) as usize,
         uplinks,
-        table_bits: draws.range(10, 15) as u8,
-        table_period: draws.magnitude(2, 30) * SECOND,
-        mix_period: draws.range(3, 6) * MINUTE,
+        table_bits: rng.range(10, 15) as u8,
+        table_period: rng.magnitude(2, 30) * SECOND,
+        mix_period: rng.range(3, 6) * MINUTE,
         ..Config::default()
     };
     let links = Links {
-        jitter_ns: draws.range(0, 20) * MILLISECOND,
-        loss: *draws.pick(&[0.0, 0.01]),
+        jitter_ns: rng.range(0, 20) * MILLISECOND,
+        loss: *rng.pick(&[0.0, 0.01]),
         ..Links::default()
     };
     Makeup {
         nodes: ultrapeers + leaves,
         ultrapeers,
-        most_files: draws.magnitude(20, 300),
+        max_files: rng.magnitude(20, 300),
         links,
         config,
         // Each compressed link uses a megabyte of memory here.
-        compressing: if draws.chance(0.4) {
+        compressing: if rng.chance(0.4) {
             f64::min(1.0, 25.0 / f64::from(ultrapeers + leaves))
         } else {
             0.0
         },
-        plain: *draws.pick(&[0.0, 0.0, 0.3, 1.0]),
-        firewalled: *draws.pick(&[0.0, 0.3]),
+        plain: *rng.pick(&[0.0, 0.0, 0.3, 1.0]),
+        firewalled: *rng.pick(&[0.0, 0.3]),
     }
 }
 
 struct Trial<'a> {
-    society: Society,
+    workload: Workload,
     script: &'a mut Script,
     /// The step number of the next fault that may be drawn.
     next_fault: u32,
@@ -178,11 +178,11 @@ type Checked = Result<(), Violation>;
 
 impl Trial<'_> {
     fn run(&mut self) -> Checked {
-        self.society.grow();
+        self.workload.grow();
         let was_cut = self.suffer()?;
         self.recover(was_cut)?;
         self.spammers = if self.has_fault("spam", 0.4) {
-            self.society.draws.range(1, 4) as usize
+            self.workload.rng.range(1, 4) as usize
         } else {
             0
         };
@@ -193,77 +193,77 @@ impl Trial<'_> {
         for _ in 0..3 {
             let (
                 node,
-                Society {
+                Workload {
                     catalog,
-                    draws,
+                    rng,
                     world,
                     ..
                 },
-            ) = (self.society.anybody(), &mut self.society);
-            let library = catalog.library(draws);
+            ) = (self.workload.anybody(), &mut self.workload);
+            let library = catalog.library(rng);
             world.act(node, |servent, turn| servent.set_library(turn, library));
-            self.society.join(Role::Leaf);
+            self.workload.join(Role::Leaf);
         }
-        self.pass(self.society.makeup.config.table_period + 25 * SECOND)?;
-        (0..JUDGED).try_for_each(|number| self.judge_search(number))
+        self.pass(self.workload.makeup.config.table_period + 25 * SECOND)?;
+        (0..CHECKED_SEARCHES).try_for_each(|number| self.check_search(number))
     }
 
     fn has_fault(&mut self, name: &str, chance: f64) -> bool {
-        let is_drawn = self.society.draws.chance(chance) || self.has_all_faults;
+        let is_drawn = self.workload.rng.chance(chance) || self.has_all_faults;
         self.next_fault += 1;
         let has_it = is_drawn && self.script.includes(self.next_fault - 1);
         if has_it {
             self.faults.insert(name.to_owned(), 1);
-            let detail = format!("`{name}` begins among {} nodes", self.society.makeup.nodes);
+            let detail = format!("`{name}` begins among {} nodes", self.workload.makeup.nodes);
             self.script
-                .log_fault(self.society.world.now() - BEGIN, "overlay", detail);
+                .log_fault(self.workload.world.now() - BEGIN, "overlay", detail);
         }
         has_it
     }
 
     /// Starts a search if the script includes its step. Returns whether it has started.
-    fn search(&mut self, step: u32, number: usize, node: u32, wanted: Wanted) -> bool {
+    fn search(&mut self, step: u32, number: usize, node: u32, criteria: SearchCriteria) -> bool {
         if !self.script.includes(step) {
             return false;
         }
-        let label = match wanted.sha1 {
+        let label = match criteria.sha1 {
             Some(sha1) => format!("search for {sha1:?}"),
-            None => format!("search for `{}`", wanted.words),
+            None => format!("search for `{}`", criteria.words),
         };
         self.script
-            .log_call(self.society.world.now() - BEGIN, node, label);
-        self.society.ask(number, node, wanted)
+            .log_call(self.workload.world.now() - BEGIN, node, label);
+        self.workload.search(number, node, criteria)
     }
 
     fn add_adversary(&mut self, adversary: Adversary, role: Role) -> u32 {
         *self.faults.entry(adversary.name().to_owned()).or_default() += 1;
-        self.society.add_adversary(adversary, role)
+        self.workload.add_adversary(adversary, role)
     }
 
     fn mark(&mut self, name: &str) {
-        if let Some(watch) = &mut self.society.world.watch {
+        if let Some(watch) = &mut self.workload.world.watch {
             watch.marks.hit(name);
         }
     }
 
     /// Advances one step and checks the invariants.
     fn step(&mut self) -> Checked {
-        self.society.step();
-        let Society {
+        self.workload.step();
+        let Workload {
             world,
-            news,
+            events,
             ended,
             running,
             makeup,
             ..
-        } = &mut self.society;
+        } = &mut self.workload;
         world
             .watch
             .as_mut()
             .and_then(|watch| watch.broken.take())
             .map_or(Ok(()), Err)?;
-        for told in news.iter() {
-            match &told.event {
+        for event in events.iter() {
+            match &event.event {
                 Event::Closed {
                     reason, address, ..
                 } if self.is_calm && reason == "no answer to a ping" => {
@@ -271,13 +271,13 @@ impl Trial<'_> {
                         "honest-blamed",
                         format!("wrongly declared {address} dead"),
                     )
-                    .at(told.node));
+                    .at(event.node));
                 }
-                Event::Closed { was_open: true, .. } => self.closed_at = told.at,
+                Event::Closed { was_open: true, .. } => self.closed_at = event.at,
                 Event::Opened {
                     role: Role::Leaf, ..
-                } => self.words_moved_at = told.at,
-                Event::Pushed { .. } => self.pushed.push(told.node),
+                } => self.words_moved_at = event.at,
+                Event::Pushed { .. } => self.pushed.push(event.node),
                 _ => {}
             }
         }
@@ -289,7 +289,7 @@ impl Trial<'_> {
                 "search-ends",
                 format!(
                     "the search for `{}` did not finish in time",
-                    late.wanted.words
+                    late.criteria.words
                 ),
             )
             .at(late.node));
@@ -300,12 +300,12 @@ impl Trial<'_> {
             self.script
                 .log_call(world.now() - BEGIN, inquiry.node, result);
         }
-        self.society
+        self.workload
             .ended
             .iter()
             .try_for_each(|inquiry| self.check_results(inquiry))?;
         if self
-            .society
+            .workload
             .ended
             .iter()
             .any(|inquiry| inquiry.ending == Some(Ending::TimedOut))
@@ -321,34 +321,34 @@ impl Trial<'_> {
 
     /// Checks that each result matches the keywords and appears only once.
     fn check_results(&self, inquiry: &Inquiry) -> Checked {
-        let keywords = oracle::keywords(&inquiry.wanted);
+        let keywords = oracle::keywords(&inquiry.criteria);
         let mut seen = BTreeSet::new();
         let mut files = inquiry.found.iter().map(|(_, file)| file);
-        let wrong = files.find(|file| {
+        let invalid = files.find(|file| {
             !keywords.matches(&file.name, file.sha1)
                 || !seen.insert((file.source.servent, file.index))
         });
         let message = |file| {
             format!(
                 "the search for `{}` returned a wrong or duplicate result: {file:?}",
-                inquiry.wanted.words
+                inquiry.criteria.words
             )
         };
-        wrong.map_or(Ok(()), |file| {
+        invalid.map_or(Ok(()), |file| {
             Err(Violation::new("results", message(file)).at(inquiry.node))
         })
     }
 
     /// Injects faults while clients search. Returns whether the network was partitioned.
     fn suffer(&mut self) -> Result<bool, Violation> {
-        let time = self.society.draws.range(1, 5) * MINUTE;
+        let time = self.workload.rng.range(1, 5) * MINUTE;
         if self.has_fault("churn", 0.6) {
             let median = if self.has_all_faults {
                 60
             } else {
-                self.society.draws.magnitude(1, 20)
+                self.workload.rng.magnitude(1, 20)
             };
-            self.society.set_churn(Some(median * MINUTE));
+            self.workload.set_churn(Some(median * MINUTE));
         }
         let mut adversaries = Vec::new();
         for (name, adversary, role) in [
@@ -360,7 +360,7 @@ impl Trial<'_> {
         ] {
             if self.has_fault(name, 0.25) {
                 let count = if role == Role::Leaf {
-                    1 + self.society.makeup.nodes / 1_000
+                    1 + self.workload.makeup.nodes / 1_000
                 } else {
                     1
                 };
@@ -369,51 +369,51 @@ impl Trial<'_> {
         }
         let is_cut = !self.has_all_faults && self.has_fault("partition", 0.3);
         if is_cut {
-            let Society { world, draws, .. } = &mut self.society;
-            let parts = *draws.pick(&[2, 2, 8]);
+            let Workload { world, rng, .. } = &mut self.workload;
+            let parts = *rng.pick(&[2, 2, 8]);
             world.streams.cut(
                 (0..world.nodes.len())
-                    .map(|_| draws.range(0, parts) as u8)
+                    .map(|_| rng.range(0, parts) as u8)
                     .collect(),
             );
         }
-        let asking =
-            f64::from(self.society.makeup.nodes.max(2_000)) * STEP as f64 / (60 * MINUTE) as f64;
+        let search_chance =
+            f64::from(self.workload.makeup.nodes.max(2_000)) * STEP as f64 / (60 * MINUTE) as f64;
         for step in 0..time / STEP {
-            if self.society.draws.chance(asking) {
-                let (node, Society { catalog, draws, .. }) =
-                    (self.society.anybody(), &mut self.society);
-                let wanted = Wanted {
-                    results: *draws.pick(&[50, 50, 5, 200]),
-                    ..Wanted::words(catalog.question(draws))
+            if self.workload.rng.chance(search_chance) {
+                let (node, Workload { catalog, rng, .. }) =
+                    (self.workload.anybody(), &mut self.workload);
+                let criteria = SearchCriteria {
+                    results: *rng.pick(&[50, 50, 5, 200]),
+                    ..SearchCriteria::words(catalog.question(rng))
                 };
-                self.search(FIRST_SEARCH_STEP + step as u32, usize::MAX, node, wanted);
+                self.search(FIRST_SEARCH_STEP + step as u32, usize::MAX, node, criteria);
             }
             // Floods dominate a run's CPU time, and one minute is enough to show their effects.
             if step == (MINUTE - STEP) / STEP {
                 adversaries
                     .drain(..)
-                    .for_each(|node| self.society.world.remove(node, Exit::Silent));
+                    .for_each(|node| self.workload.world.remove(node, Exit::Silent));
             }
             self.step()?;
         }
-        self.society.world.streams.cut(Vec::new());
-        self.society.set_churn(None);
+        self.workload.world.streams.cut(Vec::new());
+        self.workload.set_churn(None);
         Ok(is_cut)
     }
 
     /// Checks that the network reconnects and drops its links to dead nodes.
     fn recover(&mut self, was_cut: bool) -> Checked {
         // After fast churn, all hosts that a node knows may be gone. It then queries a web host cache again.
-        if self.society.departed > 0 {
-            let all: Vec<u32> = self.society.world.honest().map(|(node, _)| node).collect();
+        if self.workload.departed > 0 {
+            let all: Vec<u32> = self.workload.world.honest().map(|(node, _)| node).collect();
             all.into_iter()
-                .for_each(|node| self.society.introduce(node));
+                .for_each(|node| self.workload.introduce(node));
         }
-        let keepalive = self.society.makeup.config.keepalive;
+        let keepalive = self.workload.makeup.config.keepalive;
         self.pass(2 * keepalive)?;
         self.is_calm = true;
-        let world = &self.society.world;
+        let world = &self.workload.world;
         for (node, _) in world.honest() {
             let mut peers = [Role::Leaf, Role::Ultrapeer]
                 .into_iter()
@@ -427,9 +427,9 @@ impl Trial<'_> {
             }
         }
         // Components that already have enough links merge only when an ultrapeer connects to an additional host.
-        let deadline = world.now() + RECOVERY + 6 * self.society.makeup.config.mix_period;
+        let deadline = world.now() + RECOVERY + 6 * self.workload.makeup.config.mix_period;
         while let Some(stray) = self.stray() {
-            if self.society.world.now() > deadline {
+            if self.workload.world.now() > deadline {
                 return Err(
                     Violation::new("liveness", "the node has not rejoined the network").at(stray),
                 );
@@ -444,12 +444,12 @@ impl Trial<'_> {
 
     /// Returns a node that is not connected to the first ultrapeer.
     fn stray(&self) -> Option<u32> {
-        let Society {
+        let Workload {
             world,
             ultrapeers,
             leaves,
             ..
-        } = &self.society;
+        } = &self.workload;
         let joined = oracle::ultrapeers_near(world, ultrapeers[0], u32::MAX);
         let mut lonely = leaves
             .iter()
@@ -462,57 +462,62 @@ impl Trial<'_> {
     }
 
     /// Generates a query. Every second one is for a file on one of the newest nodes, by name or by hash.
-    fn question(&mut self, number: usize) -> Wanted {
-        let Society {
+    fn question(&mut self, number: usize) -> SearchCriteria {
+        let Workload {
             world,
             catalog,
-            draws,
+            rng,
             leaves,
             ..
-        } = &mut self.society;
+        } = &mut self.workload;
         let holder = leaves[leaves.len() - 1 - number / 2 % leaves.len()];
         let files = world
             .node(holder)
             .map_or(&[][..], |node| node.servent.library().files());
         match (number % 2, files) {
-            (0, _) | (_, []) => Wanted::words(catalog.question(draws)),
-            _ if draws.chance(0.3) => Wanted::file(draws.pick(files).sha1),
-            _ => Wanted::words(draws.pick(files).name.to_uppercase()),
+            (0, _) | (_, []) => SearchCriteria::words(catalog.question(rng)),
+            _ if rng.chance(0.3) => SearchCriteria::file(rng.pick(files).sha1),
+            _ => SearchCriteria::words(rng.pick(files).name.to_uppercase()),
         }
     }
 
     /// Checks that a search in a stable network gets enough results, or all reachable ones.
-    fn judge_search(&mut self, number: usize) -> Checked {
-        let (node, wanted) = (self.society.anybody(), self.question(number));
-        let (began, config) = (self.society.world.now(), &self.society.makeup.config);
+    fn check_search(&mut self, number: usize) -> Checked {
+        let (node, criteria) = (self.workload.anybody(), self.question(number));
+        let (began, config) = (self.workload.world.now(), &self.workload.makeup.config);
         let is_settled = self.words_moved_at + config.table_period + 10 * SECOND < began
             && self.closed_at + SECOND < began;
-        let reachable = oracle::reachable_results(&self.society.world, node, &wanted);
+        let reachable = oracle::reachable_results(&self.workload.world, node, &criteria);
         // Each spammer can account for a fifth of the results.
-        let enough = usize::from(wanted.results) * (5 - self.spammers) / 5;
-        if !self.search(FIRST_JUDGED_STEP + number as u32, number, node, wanted) {
+        let enough = usize::from(criteria.results) * (5 - self.spammers) / 5;
+        if !self.search(FIRST_CHECKED_STEP + number as u32, number, node, criteria) {
             return Ok(());
         }
         let inquiry = loop {
             self.step()?;
-            if let Some(place) = self
-                .society
+            if let Some(index) = self
+                .workload
                 .ended
                 .iter()
                 .position(|inquiry| inquiry.number == number)
             {
-                break self.society.ended.swap_remove(place);
+                break self.workload.ended.swap_remove(index);
             }
         };
         // In a large network some link is always changing, but rarely one that affects the search.
         if !self.has_all_faults && (!is_settled || self.closed_at >= began) {
             return Ok(());
         }
-        self.judge_results(&inquiry, reachable, enough)
+        self.check_result_count(&inquiry, reachable, enough)
     }
 
-    fn judge_results(&mut self, inquiry: &Inquiry, reachable: usize, enough: usize) -> Checked {
-        let (world, node, began) = (&self.society.world, inquiry.node, inquiry.began);
+    fn check_result_count(
+        &mut self,
+        inquiry: &Inquiry,
+        reachable: usize,
+        enough: usize,
+    ) -> Checked {
+        let (world, node, began) = (&self.workload.world, inquiry.node, inquiry.began);
         let holder = |file: &Found| {
             world.addresses.index(file.source.address).filter(|node| {
                 world
@@ -533,7 +538,7 @@ impl Trial<'_> {
             );
             let message = format!(
                 "the search for {:?} {got}, but {reachable} were reachable",
-                inquiry.wanted
+                inquiry.criteria
             );
             return Err(Violation::new("coverage", message).at(node));
         }
@@ -544,7 +549,7 @@ impl Trial<'_> {
                 "enough-results-found",
             ),
             (
-                !honest.is_empty() && inquiry.wanted.sha1.is_some(),
+                !honest.is_empty() && inquiry.criteria.sha1.is_some(),
                 "found-by-hash",
             ),
             (
@@ -561,14 +566,14 @@ impl Trial<'_> {
             .filter(|(is_reached, _)| *is_reached)
             .for_each(|(_, mark)| self.mark(mark));
         hidden.map_or(Ok(()), |(holder, file)| {
-            self.judge_push(node, holder, &file, began)
+            self.check_push(node, holder, &file, began)
         })
     }
 
     /// Checks that a push reaches the firewalled node that has just returned a hit.
-    fn judge_push(&mut self, node: u32, holder: u32, file: &Found, began: u64) -> Checked {
+    fn check_push(&mut self, node: u32, holder: u32, file: &Found, began: u64) -> Checked {
         self.pushed.clear();
-        self.society.world.act(node, |servent, turn| {
+        self.workload.world.act(node, |servent, turn| {
             servent.push(turn, file.source.servent, file.index)
         });
         self.pass(PUSH_TIME)?;

@@ -45,7 +45,7 @@ struct Seen {
     highest_ttl: u8,
     fewest_hops: u8,
     /// The turn in which the node responded.
-    answered: Option<u64>,
+    responded: Option<u64>,
     /// Set if the node searches on behalf of a leaf.
     search: Option<Box<LeafSearch>>,
 }
@@ -81,7 +81,7 @@ impl Seen {
 
 struct LeafSearch {
     keywords: Keywords,
-    wanted: usize,
+    requested: usize,
     /// The number of results sent to the leaf, by host.
     results: BTreeMap<Ipv4Addr, usize>,
 }
@@ -89,12 +89,12 @@ struct LeafSearch {
 impl LeafSearch {
     /// Returns whether there are enough results. One host counts for at most a fifth of them.
     fn has_enough(&self) -> bool {
-        let share = self.wanted.div_ceil(5);
+        let share = self.requested.div_ceil(5);
         self.results
             .values()
             .map(|results| share.min(*results))
             .sum::<usize>()
-            >= self.wanted
+            >= self.requested
     }
 
     fn of(payload: &[u8]) -> Option<LeafSearch> {
@@ -102,7 +102,7 @@ impl LeafSearch {
         let keywords = Keywords::new(&wire::text(query.text), query.extensions.sha1())?;
         Some(LeafSearch {
             keywords,
-            wanted: query.wanted().unwrap_or(USUAL_RESULTS).into(),
+            requested: query.requested_results().unwrap_or(USUAL_RESULTS).into(),
             results: BTreeMap::new(),
         })
     }
@@ -192,7 +192,7 @@ impl Watch {
                 unspread: Some(end.far()),
                 highest_ttl: 0,
                 fewest_hops: u8::MAX,
-                answered: None,
+                responded: None,
                 search: None,
             };
             let seen = self.seen[node as usize].entry(header.id).or_insert(new);
@@ -389,7 +389,7 @@ impl Watch {
                 ),
             ));
         };
-        if header.hops == 0 && *seen.answered.get_or_insert(self.turn) != self.turn {
+        if header.hops == 0 && *seen.responded.get_or_insert(self.turn) != self.turn {
             return Err((
                 "answered-twice",
                 format!("responded to query {} twice", header.id),

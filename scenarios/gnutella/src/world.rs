@@ -48,7 +48,7 @@ pub(crate) enum Exit {
 }
 
 /// An event that a servent reported to its driver.
-pub(crate) struct Told {
+pub(crate) struct NodeEvent {
     pub at: u64,
     pub node: u32,
     pub event: Event,
@@ -62,7 +62,7 @@ pub(crate) struct World {
     /// The link of each end, by the end's index.
     links: Vec<Option<LinkId>>,
     out: Outbox,
-    pub told: Vec<Told>,
+    pub events: Vec<NodeEvent>,
     pub trace: Trace,
     pub meter: Meter,
     pub watch: Option<Watch>,
@@ -79,7 +79,7 @@ impl World {
             nodes: Vec::new(),
             links: Vec::new(),
             out: Outbox::default(),
-            told: Vec::new(),
+            events: Vec::new(),
             trace: Trace::new(seed),
             meter: Meter::default(),
             watch: None,
@@ -177,7 +177,7 @@ impl World {
             self.streams.plan(at, Due::Wake(index));
         }
         if !self.out.actions.is_empty() || !self.out.events.is_empty() {
-            self.carry_out(index);
+            self.execute_actions(index);
         }
         if let Some(watch) = &mut self.watch {
             watch.end_turn();
@@ -185,7 +185,7 @@ impl World {
         Some(result)
     }
 
-    fn carry_out(&mut self, index: u32) {
+    fn execute_actions(&mut self, index: u32) {
         let (at, mut out) = (self.now(), std::mem::take(&mut self.out));
         for action in out.actions.drain(..) {
             match action {
@@ -207,11 +207,12 @@ impl World {
                 Action::Close { link } => self.hang_up(index, link),
             }
         }
-        self.told.extend(out.events.drain(..).map(|event| Told {
-            at,
-            node: index,
-            event,
-        }));
+        self.events
+            .extend(out.events.drain(..).map(|event| NodeEvent {
+                at,
+                node: index,
+                event,
+            }));
         out.clear();
         self.out = out;
     }
@@ -226,14 +227,14 @@ impl World {
             }
             false => 0,
         };
-        for piece in [&bytes[..cut], &bytes[cut..]]
+        for chunk in [&bytes[..cut], &bytes[cut..]]
             .into_iter()
-            .filter(|piece| !piece.is_empty())
+            .filter(|chunk| !chunk.is_empty())
         {
             if let Some(watch) = &mut self.watch {
-                watch.wrote(&self.streams, end, piece);
+                watch.wrote(&self.streams, end, chunk);
             }
-            self.streams.write(end, piece);
+            self.streams.write(end, chunk);
         }
     }
 
@@ -285,7 +286,7 @@ impl World {
                     }
                     self.streams.recycle(buffer);
                 }
-                Happening::Called(end) => self.answer_call(end),
+                Happening::Called(end) => self.accept_call(end),
                 Happening::Connected(end) => {
                     let (node, link) = self.owner(end);
                     self.act(node, |servent, turn| servent.connected(turn, link));
@@ -311,7 +312,7 @@ impl World {
         }
     }
 
-    fn answer_call(&mut self, end: End) {
+    fn accept_call(&mut self, end: End) {
         let (index, caller) = (self.streams.node(end), self.streams.node(end.far()));
         // A dead or firewalled machine does not respond.
         if self

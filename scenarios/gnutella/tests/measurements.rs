@@ -8,11 +8,11 @@ use holdfast_gnutella_scenario::{
 #[test]
 fn each_way_finds_the_files_and_the_refined_ones_say_less() {
     let mut stage = Stage::new(1, 600, 60);
-    WAYS.into_iter().for_each(|way| stage.ask(way));
+    WAYS.into_iter().for_each(|strategy| stage.ask(strategy));
     stage.ask_dht();
     let comparison = stage.finish();
     let [flooding, dynamic, routed, both, dht] =
-        [0, 1, 2, 3, 4].map(|way| comparison.figures(&comparison.ways[way], |_| true));
+        [0, 1, 2, 3, 4].map(|strategy| comparison.figures(&comparison.ways[strategy], |_| true));
     // A flood crosses each link to a leaf once, and most others in both directions.
     assert!(
         (1.0..2.0).contains(&(flooding.queries / comparison.links as f64)),
@@ -21,7 +21,7 @@ fn each_way_finds_the_files_and_the_refined_ones_say_less() {
     assert!(
         [flooding, dynamic, routed, both]
             .iter()
-            .all(|way| way.satisfied == 1.0)
+            .all(|strategy| strategy.satisfied == 1.0)
             && dht.satisfied > 0.8,
         "{both:?} {dht:?}"
     );
@@ -29,7 +29,11 @@ fn each_way_finds_the_files_and_the_refined_ones_say_less() {
         dynamic.queries.max(routed.queries) < flooding.queries
             && both.queries < dynamic.queries.min(routed.queries)
     );
-    let maintenance: Vec<f64> = comparison.ways.iter().map(|way| way.upkeep).collect();
+    let maintenance: Vec<f64> = comparison
+        .ways
+        .iter()
+        .map(|strategy| strategy.upkeep)
+        .collect();
     assert!(
         maintenance[0] == 0.0 && 0.0 < maintenance[3] && maintenance[3] < maintenance[4],
         "{maintenance:?}"
@@ -37,12 +41,12 @@ fn each_way_finds_the_files_and_the_refined_ones_say_less() {
 }
 
 #[test]
-fn a_network_at_work_answers_and_repeats_itself() {
-    let [one, again] = [(); 2].map(|()| hour::run(1, 500, 20));
-    assert_eq!((one.hash, one.messages), (again.hash, again.messages));
+fn a_busy_network_responds_and_is_deterministic() {
+    let [first, again] = [(); 2].map(|()| hour::run(1, 500, 20));
+    assert_eq!((first.hash, first.messages), (again.hash, again.messages));
     assert!(
-        one.departed > 100 && one.answerable > 10 && one.satisfied + 1 >= one.answerable,
-        "{one:?}"
+        first.departed > 100 && first.answerable > 10 && first.satisfied + 1 >= first.answerable,
+        "{first:?}"
     );
 }
 

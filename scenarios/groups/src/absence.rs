@@ -11,7 +11,7 @@ use holdfast_harness::{
     expect::Checked,
 };
 use holdfast_replica::{Fetched, GroupCommand, MemberRole, Rejection, RequestError};
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use holdfast_worker::settings::choose;
 use std::path::Path;
 
@@ -24,11 +24,11 @@ const MISSING: u64 = 50;
 impl Drills<'_> {
     /// The leader reports a follower that is down, and brings it up to date when it returns. All members keep
     /// taking snapshots.
-    pub(super) async fn miss_writes(&self, draws: &mut Draws) -> Checked {
-        let group = draws.range(0, MAIN as u64 + 1) as usize;
+    pub(super) async fn miss_writes(&self, rng: &mut SeededRng) -> Checked {
+        let group = rng.range(0, MAIN as u64 + 1) as usize;
         self.settle(MAIN).await?;
         let leader = self.settle(group).await?.leader;
-        let absent = *draws.pick(&self.others(leader));
+        let absent = *rng.pick(&self.others(leader));
         self.expect_fetch(leader, NAMES[0], Fetched::Nowhere)
             .await?;
         self.expect_fetch(leader, "unknown", Fetched::Unknown)

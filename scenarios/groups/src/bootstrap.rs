@@ -14,70 +14,70 @@ use holdfast_client::{
     wire::{Consistency, Value},
 };
 use holdfast_harness::cluster::name;
-use holdfast_sim::{check::Violation, draw::Draws, link::Disturbance};
+use holdfast_sim::{check::Violation, draw::SeededRng, link::Disturbance};
 
 /// An id that no fault of a plan has.
 const PARTITION: u32 = u32::MAX;
 
 pub(super) async fn bootstrap_twice(
     drills: &Drills<'_>,
-    draws: &mut Draws,
+    rng: &mut SeededRng,
 ) -> Result<(), Violation> {
     let (world, host) = (drills.world, drills.host);
     let overrides = world.shared::<Overrides>();
-    let one = draws.range(0, world.plan().nodes.into()) as u32;
-    let others = Vec::from_iter((0..world.plan().nodes).filter(|node| *node != one));
-    let (alone, cluster) = (client(host, &[one]), client(host, &others));
+    let chosen = rng.range(0, world.plan().nodes.into()) as u32;
+    let others = Vec::from_iter((0..world.plan().nodes).filter(|node| *node != chosen));
+    let (single, cluster) = (client(host, &[chosen]), client(host, &others));
     let separate = || {
         let partition = Disturbance::OneWay {
             from: others.clone(),
-            to: vec![one],
+            to: vec![chosen],
         };
         world.links(|links| links.disturb(PARTITION, partition));
     };
     let reconnect = || world.links(|links| links.heal(PARTITION));
 
-    overrides.lock().without_peers = Some(one);
-    if draws.chance(0.5) {
+    overrides.lock().without_peers = Some(chosen);
+    if rng.chance(0.5) {
         overrides.lock().has_no_groups = true;
         // The others start as a new cluster, and must learn that they are to join one.
         separate();
         (0..world.plan().nodes).for_each(|node| start_empty(world, node));
-        put(&alone, "alone").await?;
+        put(&single, "alone").await?;
         reconnect();
         for node in &others {
-            add(&alone, *node).await.map_err(violation)?;
+            add(&single, *node).await.map_err(violation)?;
         }
-        await_voters(drills, &alone).await?;
+        await_voters(drills, &single).await?;
         world.mark("grown-from-one");
     }
     put(&cluster, "acknowledged").await?;
 
     separate();
-    start_empty(world, one);
+    start_empty(world, chosen);
     // A write on a connection to the previous process would not be repeated.
-    put(&client(host, &[one]), "lost").await?;
+    put(&client(host, &[chosen]), "lost").await?;
     reconnect();
     // The second time, it must remember the rejection.
     let is_rejected = || async {
         match overrides.lock().rejections {
             2.. => Ok(()),
-            count => Err(format!("{} has stopped {count} times", name(one))),
+            count => Err(format!("{} has stopped {count} times", name(chosen))),
         }
     };
     let goal = "a second bootstrap to be rejected";
     drills.within(SETTLING, goal, is_rejected).await?;
 
     overrides.lock().without_peers = None;
-    start_empty(world, one);
-    let read = alone
+    start_empty(world, chosen);
+    let read = single
         .get(KEY.as_bytes(), None, Consistency::Linearizable)
         .await;
     let value = read.map(|reply| reply.and_then(|reply| reply.pair.value));
     if !matches!(&value, Ok(Some(value)) if *value == Value::from("acknowledged")) {
         let message =
             format!("expected the cluster's value after a second bootstrap, got {value:?}");
-        return Err(Violation::new("recall", message).at(one));
+        return Err(Violation::new("recall", message).at(chosen));
     }
     world.mark("second-bootstrap-rejected");
     Ok(())

@@ -16,7 +16,7 @@ use holdfast_replica::{
 };
 use holdfast_sim::{
     check::Violation,
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
     plan::Action,
 };
@@ -48,7 +48,7 @@ pub(super) struct Settled {
 impl Drills<'_> {
     pub async fn run(&self) -> Checked {
         let plan = self.world.plan();
-        let mut draws = Draws::new(plan.seed, Domain::Workload, ENTITY);
+        let mut rng = SeededRng::new(plan.seed, Domain::Workload, ENTITY);
         self.reject_invalid_changes().await?;
         self.await_epochs().await?;
         if plan.nodes < 3 {
@@ -60,20 +60,20 @@ impl Drills<'_> {
         }
         if self.is_fast() {
             self.stay_idle().await?;
-            self.pause_proposals(&mut draws).await?;
+            self.pause_proposals(&mut rng).await?;
             self.add_missing_member().await?;
         }
         // With more nodes, a vote also needs a connection between followers, which a power cut may have broken unnoticed.
         if self.is_fast() && plan.nodes == 3 {
-            self.transfer_leadership(&mut draws).await?;
-            self.stall_leader(&mut draws).await?;
-            self.shut_down_leader(&mut draws).await?;
+            self.transfer_leadership(&mut rng).await?;
+            self.stall_leader(&mut rng).await?;
+            self.shut_down_leader(&mut rng).await?;
         }
         if self.is_fast() {
-            self.miss_writes(&mut draws).await?;
+            self.miss_writes(&mut rng).await?;
         }
-        if draws.chance(0.4) {
-            self.roll_back(draws.range(0, plan.nodes.into()) as u32)
+        if rng.chance(0.4) {
+            self.roll_back(rng.range(0, plan.nodes.into()) as u32)
                 .await?;
         }
         Ok(())
@@ -251,11 +251,11 @@ impl Drills<'_> {
     }
 
     /// A pause delays the commands of all groups on all nodes, until it expires or is ended.
-    async fn pause_proposals(&self, draws: &mut Draws) -> Checked {
+    async fn pause_proposals(&self, rng: &mut SeededRng) -> Checked {
         let nodes = u64::from(self.world.plan().nodes);
         let (node, group) = (
-            draws.range(0, nodes) as u32,
-            draws.range(0, MAIN as u64 + 1) as usize,
+            rng.range(0, nodes) as u32,
+            rng.range(0, MAIN as u64 + 1) as usize,
         );
         let (main, pause) = (
             self.replica(0, MAIN).map_err(violation)?,
@@ -263,7 +263,7 @@ impl Drills<'_> {
         );
         self.settle(group).await?;
 
-        let is_ended = draws.chance(0.5);
+        let is_ended = rng.chance(0.5);
         for duration in std::iter::once(pause).chain(is_ended.then_some(Duration::ZERO)) {
             expect(
                 "the result of a pause",
@@ -274,25 +274,25 @@ impl Drills<'_> {
         self.host.sleep(pause / 4).await;
         let began = self.world.now();
         self.put(node, group).await.map_err(violation)?;
-        let took = self.world.now() - began;
+        let elapsed = self.world.now() - began;
         let expected = if is_ended {
             Duration::ZERO..pause / 2
         } else {
             pause / 2..pause * 3 / 2
         };
         expect(
-            &format!("a write's duration of {took:?} to be in {expected:?}"),
+            &format!("a write's duration of {elapsed:?} to be in {expected:?}"),
             true,
-            expected.contains(&took),
+            expected.contains(&elapsed),
         )
     }
 
-    async fn transfer_leadership(&self, draws: &mut Draws) -> Checked {
-        let group = draws.range(0, MAIN as u64 + 1) as usize;
+    async fn transfer_leadership(&self, rng: &mut SeededRng) -> Checked {
+        let group = rng.range(0, MAIN as u64 + 1) as usize;
         let before = self.settle(group).await?;
-        let successor = *draws.pick(&self.others(before.leader));
+        let successor = *rng.pick(&self.others(before.leader));
         let recipient = self
-            .replica(draws.range(0, 3) as u32, group)
+            .replica(rng.range(0, 3) as u32, group)
             .map_err(violation)?;
 
         expect(
@@ -304,8 +304,8 @@ impl Drills<'_> {
     }
 
     /// A leader whose disk stalls gives up its leadership.
-    async fn stall_leader(&self, draws: &mut Draws) -> Checked {
-        let group = draws.range(0, MAIN as u64 + 1) as usize;
+    async fn stall_leader(&self, rng: &mut SeededRng) -> Checked {
+        let group = rng.range(0, MAIN as u64 + 1) as usize;
         let before = self.settle(group).await?;
         let leader = self.replica(before.leader, group).map_err(violation)?;
         let wait = self.election_timeout / 3;
@@ -340,8 +340,8 @@ impl Drills<'_> {
     }
 
     /// A leader that shuts down hands over first. All who have requested the shutdown wait for its end.
-    async fn shut_down_leader(&self, draws: &mut Draws) -> Checked {
-        let group = draws.range(0, MAIN as u64) as usize;
+    async fn shut_down_leader(&self, rng: &mut SeededRng) -> Checked {
+        let group = rng.range(0, MAIN as u64) as usize;
         let before = self.settle(group).await?;
         let leader = self.replica(before.leader, group).map_err(violation)?;
         let directory = format!("data/groups/{}/", super::NAMES[group]);
@@ -349,7 +349,7 @@ impl Drills<'_> {
         // A read starts a heartbeat, so that heartbeats no longer coincide with the leader's checks of its quorum.
         let read = leader.read(Consistency::Linearizable).await.map(drop);
         expect("the result of a read", Ok(()), read)?;
-        let idle = draws.range(0, self.election_timeout.as_nanos() as u64);
+        let idle = rng.range(0, self.election_timeout.as_nanos() as u64);
         self.host.sleep(Duration::from_nanos(idle)).await;
 
         let shut_down = || async {

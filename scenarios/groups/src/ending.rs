@@ -6,7 +6,7 @@ use holdfast_cluster::recover::recover_alone;
 use holdfast_harness::cluster::{PEER_PORT, endpoints, name};
 use holdfast_host::Host;
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
 };
 use std::{path::Path, time::Duration};
@@ -18,24 +18,24 @@ const LOST: f64 = 0.5;
 const ENTITY: u64 = 1 << 37;
 /// The timeout for a membership change.
 const CHANGING: Duration = Duration::from_secs(60);
-const LOOK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Changes the cluster's membership in some runs.
 pub(super) async fn change_members(drills: &Drills<'_>) {
     let (world, host) = (drills.world, drills.host);
     let plan = world.plan();
-    let mut draws = Draws::new(plan.seed, Domain::Workload, ENTITY);
-    if !draws.chance(SHARE) || plan.nodes < 3 {
+    let mut rng = SeededRng::new(plan.seed, Domain::Workload, ENTITY);
+    if !rng.chance(SHARE) || plan.nodes < 3 {
         return;
     }
-    let one = draws.range(0, u64::from(plan.nodes)) as u32;
-    let others: Vec<u32> = (0..plan.nodes).filter(|node| *node != one).collect();
-    let changed = match draws.chance(LOST) {
-        true => recover(world, host, one, &others).await,
-        false => replace(drills, one, &others).await,
+    let chosen = rng.range(0, u64::from(plan.nodes)) as u32;
+    let others: Vec<u32> = (0..plan.nodes).filter(|node| *node != chosen).collect();
+    let changed = match rng.chance(LOST) {
+        true => recover(world, host, chosen, &others).await,
+        false => replace(drills, chosen, &others).await,
     };
     if let Err(message) = changed {
-        world.fail("liveness", message, Some(one));
+        world.fail("liveness", message, Some(chosen));
     }
 }
 
@@ -49,32 +49,32 @@ fn check_no_parts(world: &World, node: u32) {
 }
 
 /// Removes one member, and adds it back with an empty disk.
-async fn replace(drills: &Drills<'_>, one: u32, others: &[u32]) -> Result<(), String> {
+async fn replace(drills: &Drills<'_>, chosen: u32, others: &[u32]) -> Result<(), String> {
     let (world, host) = (drills.world, drills.host);
     let client = client(host, others);
-    let removed = client.remove_member(u64::from(one) + 1).await;
+    let removed = client.remove_member(u64::from(chosen) + 1).await;
     removed.map_err(|error| format!("cannot remove a member: {error}"))?;
     settle(world, host, &client).await?;
-    let outside = drills.expect_outside(one).await;
+    let outside = drills.expect_outside(chosen).await;
     outside.map_err(|violation| violation.message)?;
-    start_empty(world, one);
-    add(&client, one).await?;
+    start_empty(world, chosen);
+    add(&client, chosen).await?;
     settle(world, host, &client).await?;
-    check_no_parts(world, one);
+    check_no_parts(world, chosen);
     world.mark("members-followed");
     Ok(())
 }
 
 /// Permanently loses all but one member, and replaces them with new ones.
-async fn recover(world: &World, host: &Host, one: u32, others: &[u32]) -> Result<(), String> {
+async fn recover(world: &World, host: &Host, chosen: u32, others: &[u32]) -> Result<(), String> {
     (0..world.plan().nodes).for_each(|node| world.kill(node));
     let seed = world.plan().seed | 1;
-    let recovered = world.disk(one, |disk| {
+    let recovered = world.disk(chosen, |disk| {
         recover_alone(disk, Path::new("/data"), seed, false)
     });
     recovered.map_err(|error| format!("single-node recovery failed: {error}"))?;
-    world.restart(one);
-    let client = client(host, &[one]);
+    world.restart(chosen);
+    let client = client(host, &[chosen]);
     let served = client.put(b"alone", "served", Condition::None).await;
     served.map_err(|error| format!("the node does not serve requests after recovery: {error}"))?;
     for node in others {
@@ -138,7 +138,7 @@ async fn settle(world: &World, host: &Host, client: &Client) -> Result<(), Strin
                 last = format!("{reply:?}, {:?}", status.groups);
             }
         }
-        host.sleep(LOOK).await;
+        host.sleep(POLL_INTERVAL).await;
     }
     Err(format!("the membership change has not finished: {last}"))
 }

@@ -16,7 +16,7 @@ use holdfast_harness::{
     Switch::Replica,
     cluster::{self, Process},
     events::EventMenu,
-    zoo,
+    planted_bugs,
 };
 use holdfast_host::{BoxFuture, Host};
 use holdfast_kv::{KeyRange, Kv, KvCommand, Put, RangeLimits};
@@ -24,7 +24,7 @@ use holdfast_record::worker::ScenarioInfo;
 use holdfast_replica::{Consistency, Mutant, Outcome as Applied, ReplicaHandle};
 use holdfast_runtime::{Hooks, LaunchFailure, Node, NodeConfig};
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
 };
 use holdfast_worker::settings::choose;
@@ -191,13 +191,13 @@ async fn simulate(world: World, run: Run) -> u64 {
     let count = written.iter().map(BTreeMap::len).sum::<usize>() as u64;
     cluster::settle(&world).await;
     let outside = world.clone();
-    let judge = world.client("judge", move |host| async move {
-        let judge_all = || async {
+    let checker = world.client("judge", move |host| async move {
+        let check_all = || async {
             for (group, keys) in written.iter().enumerate() {
-                judge(&outside, &host, &handles, group, keys).await;
+                check_group(&outside, &host, &handles, group, keys).await;
             }
         };
-        judge_all().await;
+        check_all().await;
         if !outside.failures().is_empty() {
             return;
         }
@@ -212,10 +212,10 @@ async fn simulate(world: World, run: Run) -> u64 {
         let ended = async {
             drills.run().await?;
             ending::change_members(&drills).await;
-            judge_all().await;
-            let mut draws = Draws::new(outside.plan().seed, Domain::Workload, BOOTSTRAP);
-            if outside.plan().nodes >= 3 && draws.chance(0.4) {
-                bootstrap::bootstrap_twice(&drills, &mut draws).await?;
+            check_all().await;
+            let mut rng = SeededRng::new(outside.plan().seed, Domain::Workload, BOOTSTRAP);
+            if outside.plan().nodes >= 3 && rng.chance(0.4) {
+                bootstrap::bootstrap_twice(&drills, &mut rng).await?;
             }
             if outside.failures().is_empty() {
                 components::run(&drills).await?;
@@ -226,7 +226,7 @@ async fn simulate(world: World, run: Run) -> u64 {
             outside.report(violation);
         }
     });
-    judge.await;
+    checker.await;
     count
 }
 
@@ -280,18 +280,18 @@ impl Process for WithGroups {
 
 /// Writes keys until the last fault has ended.
 async fn write(world: World, host: Host, number: u32, handles: Handles) -> Written {
-    let mut draws = Draws::new(
+    let mut rng = SeededRng::new(
         world.plan().seed,
         Domain::Workload,
         PROGRAM + u64::from(number),
     );
     let mut written = Written::default();
     // Some programs wait long enough for all groups to quiesce.
-    let mean = draws.magnitude(20, 15_000);
+    let mean = rng.magnitude(20, 15_000);
     let mut steps = world.steps(1..2 * mean);
-    while let Some(mut draws) = steps.next().await {
-        let node = draws.range(0, u64::from(world.plan().nodes)) as u32;
-        let group = draws.range(0, NAMES.len() as u64) as usize;
+    while let Some(mut rng) = steps.next().await {
+        let node = rng.range(0, u64::from(world.plan().nodes)) as u32;
+        let group = rng.range(0, NAMES.len() as u64) as usize;
         let Some(replica) = handles.of(&world, node, group) else {
             continue;
         };
@@ -302,7 +302,7 @@ async fn write(world: World, host: Host, number: u32, handles: Handles) -> Writt
         let key = format!("{}/{number}/{}", NAMES[group], steps.number());
         let put = KvCommand::Put(Put {
             key: key.clone().into(),
-            value: vec![b'.'; draws.magnitude(1, 2_000) as usize].into(),
+            value: vec![b'.'; rng.magnitude(1, 2_000) as usize].into(),
             return_previous: false,
         });
         let began = world.now();
@@ -322,7 +322,7 @@ async fn write(world: World, host: Host, number: u32, handles: Handles) -> Writt
 }
 
 /// Checks the final state of a group on all nodes.
-async fn judge(
+async fn check_group(
     world: &World,
     host: &Host,
     handles: &Handles,
@@ -353,12 +353,12 @@ async fn judge(
                 .for_each(|(node, store)| compare(world, *node, store, keys));
         }
         if world.now() >= deadline {
-            let told: Vec<_> = seen
+            let revisions: Vec<_> = seen
                 .iter()
                 .map(|(node, store)| (node, store.revision()))
                 .collect();
             let message = format!(
-                "group {} has not converged long after the last fault: {told:?}",
+                "group {} has not converged long after the last fault: {revisions:?}",
                 NAMES[group]
             );
             return world.fail("liveness", message, None);

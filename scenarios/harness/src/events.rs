@@ -2,7 +2,7 @@
 
 use holdfast_sim::{
     clock::ClockProfile,
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     plan::{
         Action, Corruption, DiskProfile, Event, FaultPlan, MemberFault, NetworkProfile, Plan,
         Reaction, Trigger,
@@ -146,36 +146,36 @@ impl EventMenu {
 
     /// Adds the events of the plan's seed. Each kind is enabled in only some seeds.
     pub fn draw(&self, plan: &mut Plan) {
-        type Draw = fn(&EventMenu, &mut Draws, u32) -> Action;
+        type Draw = fn(&EventMenu, &mut SeededRng, u32) -> Action;
         // The share of seeds, the maximum number of events, and the action, given a random node.
         let kinds: [(f64, u64, Draw); 14] = [
-            (0.75, 10, |menu, draws, _| Action::On(menu.trigger(draws))),
+            (0.75, 10, |menu, rng, _| Action::On(menu.trigger(rng))),
             (0.15, 3, |_, _, node| Action::WriteError { node }),
-            (0.1, 1, |_, draws, node| Action::SlowNode {
+            (0.1, 1, |_, rng, node| Action::SlowNode {
                 node,
-                factor: draws.magnitude(2, 12) as u32,
-                delay_ns: draws.magnitude(MS, 15 * MS),
+                factor: rng.magnitude(2, 12) as u32,
+                delay_ns: rng.magnitude(MS, 15 * MS),
             }),
             (0.3, 3, |_, _, node| Action::Restart { node }),
             (0.3, 3, |_, _, node| Action::TransferLeadership { node }),
             (0.15, 1, |_, _, node| Action::ReplaceMember { node }),
             (0.3, 2, |_, _, node| Action::Backup { node }),
             (0.25, 1, |_, _, node| Action::Restore { node }),
-            (self.upgrades, 1, |_, draws, _| Action::Upgrade {
-                from: *draws.pick(&OLD_VERSIONS),
+            (self.upgrades, 1, |_, rng, _| Action::Upgrade {
+                from: *rng.pick(&OLD_VERSIONS),
             }),
             (0.15, 3, |_, _, node| Action::ReadError { node }),
-            (0.4, 4, |_, draws, node| Action::Corrupt {
+            (0.4, 4, |_, rng, node| Action::Corrupt {
                 node,
-                kind: *draws.pick(Corruption::ALL),
+                kind: *rng.pick(Corruption::ALL),
             }),
-            (0.12, 2, |_, draws, node| Action::FullDisk {
+            (0.12, 2, |_, rng, node| Action::FullDisk {
                 node,
-                for_ns: draws.magnitude(10 * MS, 5 * SECOND),
+                for_ns: rng.magnitude(10 * MS, 5 * SECOND),
             }),
-            (0.15, 2, |_, draws, node| Action::NearlyFullDisk {
+            (0.15, 2, |_, rng, node| Action::NearlyFullDisk {
                 node,
-                for_ns: draws.magnitude(SECOND, 8 * SECOND),
+                for_ns: rng.magnitude(SECOND, 8 * SECOND),
             }),
             (0.12, 1, |_, _, node| Action::Diverge { node }),
         ];
@@ -185,18 +185,18 @@ impl EventMenu {
         }
 
         for ((share, max, draw), entity) in kinds.into_iter().zip(FIRST_ENTITY..) {
-            let mut draws = Draws::new(plan.seed, Domain::Plan, entity);
-            let count = u64::from(draws.chance(share)) * draws.range(1, max + 1);
+            let mut rng = SeededRng::new(plan.seed, Domain::Plan, entity);
+            let count = u64::from(rng.chance(share)) * rng.range(1, max + 1);
             let mut victim = None;
             for _ in 0..count {
-                let node = draws.range(0, plan.nodes.into()) as u32;
-                let mut action = draw(self, &mut draws, node);
+                let node = rng.range(0, plan.nodes.into()) as u32;
+                let mut action = draw(self, &mut rng, node);
                 if let Action::Corrupt { node, .. } = &mut action {
                     *node = match self.has_cluster {
                         // Only a minority of the disks may be corrupted.
                         true => *victim.get_or_insert(*node),
                         // The first machines have the most data.
-                        false => draws.magnitude(1, u64::from(plan.nodes) + 1) as u32 - 1,
+                        false => rng.magnitude(1, u64::from(plan.nodes) + 1) as u32 - 1,
                     }
                     .min(plan.nodes - 1);
                 }
@@ -205,7 +205,7 @@ impl EventMenu {
                     Action::Upgrade { .. } | Action::ReplaceMember { .. } => plan.horizon_ns / 2,
                     _ => plan.horizon_ns / 10 * 9,
                 };
-                let at_ns = draws.range(SECOND, latest);
+                let at_ns = rng.range(SECOND, latest);
                 if self.supports(&action) {
                     plan.add_event(at_ns, action);
                 }
@@ -215,63 +215,61 @@ impl EventMenu {
 
     /// In some seeds, replaces all faults with one faulty member, so that the majority stays healthy. Returns whether it did.
     fn draw_faulty_member(&self, plan: &mut Plan) -> bool {
-        let mut draws = Draws::new(plan.seed, Domain::Plan, FAULTY_MEMBER_ENTITY);
-        let is_chosen = draws.chance(FAULTY_MEMBER_SHARE);
-        let hours = draws.magnitude(1, i16::MAX as u64) as i16;
+        let mut rng = SeededRng::new(plan.seed, Domain::Plan, FAULTY_MEMBER_ENTITY);
+        let is_chosen = rng.chance(FAULTY_MEMBER_SHARE);
+        let hours = rng.magnitude(1, i16::MAX as u64) as i16;
         let faults = [
             MemberFault::Absent,
             MemberFault::FullDisk,
-            MemberFault::WrongClock(if draws.chance(0.7) { hours } else { -hours }),
+            MemberFault::WrongClock(if rng.chance(0.7) { hours } else { -hours }),
             MemberFault::Removed,
         ];
-        let node = draws.range(0, plan.nodes.into()) as u32;
-        let fault = *draws.pick(&faults);
+        let node = rng.range(0, plan.nodes.into()) as u32;
+        let fault = *rng.pick(&faults);
         let action = Action::FaultyMember { node, fault };
         if !is_chosen || plan.nodes < 3 || !self.supports(&action) {
             return false;
         }
 
         remove_faults(&mut plan.base);
-        let at_ns = draws.magnitude(100 * MS, plan.horizon_ns / 2);
-        if draws.chance(0.5) {
+        let at_ns = rng.magnitude(100 * MS, plan.horizon_ns / 2);
+        if rng.chance(0.5) {
             plan.add_event(at_ns / 2, Action::TransferLeadership { node });
         }
         plan.add_event(at_ns, action);
         true
     }
 
-    fn trigger(&self, draws: &mut Draws) -> Trigger {
+    fn trigger(&self, rng: &mut SeededRng) -> Trigger {
         let weighted = POINTS
             .iter()
             .flat_map(|point| std::iter::repeat_n(point, point.weight));
-        let point = *draws.pick(&Vec::from_iter(weighted));
+        let point = *rng.pick(&Vec::from_iter(weighted));
 
-        let is_torn = PRECEDE_WRITES.contains(&point.name) && draws.chance(0.4);
-        let (then, max_times) = match draws.range(0, 5) {
+        let is_torn = PRECEDE_WRITES.contains(&point.name) && rng.chance(0.4);
+        let (then, max_times) = match rng.range(0, 5) {
             0 | 1 if point.supports == Supports::DelayAndFailure => (Reaction::Fail, 6),
             0..=2 if point.supports >= Supports::Delay && !is_torn => {
-                let for_ns = draws.magnitude(MS, 3 * SECOND);
+                let for_ns = rng.magnitude(MS, 3 * SECOND);
                 // Short delays come in long series.
                 (Reaction::Delay { for_ns }, (3 * SECOND / for_ns).min(40))
             }
             _ if is_torn => {
-                let operations = draws.magnitude(1, 60) as u32 - 1;
-                let for_ns = draws.magnitude(10 * MS, SECOND);
+                let operations = rng.magnitude(1, 60) as u32 - 1;
+                let for_ns = rng.magnitude(10 * MS, SECOND);
                 (Reaction::PowerCutDuringIo { operations, for_ns }, 6)
             }
-            _ => (node_fault(draws), 2),
+            _ => (node_fault(rng), 2),
         };
         let mut trigger = Trigger::new(point.name, then);
-        trigger.times = draws.magnitude(1, max_times + 1) as u32;
+        trigger.times = rng.magnitude(1, max_times + 1) as u32;
         if point.supports != Supports::Nothing {
-            trigger.skip = draws.magnitude(1, 8) as u32 - 1;
+            trigger.skip = rng.magnitude(1, 8) as u32 - 1;
         }
         // Only these points are reached by the tasks of services.
-        if point.supports == Supports::DelayAndFailure
-            && !self.tasks.is_empty()
-            && draws.chance(0.6)
+        if point.supports == Supports::DelayAndFailure && !self.tasks.is_empty() && rng.chance(0.6)
         {
-            trigger.task = (*draws.pick(self.tasks)).to_owned();
+            trigger.task = (*rng.pick(self.tasks)).to_owned();
         }
         trigger
     }
@@ -317,10 +315,10 @@ pub fn remove_faults(plan: &mut FaultPlan) {
 }
 
 /// Draws a fault that starts at the point itself, or just after it.
-fn node_fault(draws: &mut Draws) -> Reaction {
-    let after_ns = u64::from(draws.chance(0.6)) * draws.magnitude(10 * US, 50 * MS);
-    let for_ns = draws.magnitude(10 * MS, 3 * SECOND);
-    match draws.range(0, 9) {
+fn node_fault(rng: &mut SeededRng) -> Reaction {
+    let after_ns = u64::from(rng.chance(0.6)) * rng.magnitude(10 * US, 50 * MS);
+    let for_ns = rng.magnitude(10 * MS, 3 * SECOND);
+    match rng.range(0, 9) {
         0 | 1 => Reaction::Kill { after_ns, for_ns },
         2 | 3 => Reaction::PowerCut { after_ns, for_ns },
         4 => Reaction::Blackout { after_ns, for_ns },

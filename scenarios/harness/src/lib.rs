@@ -5,6 +5,8 @@
 //! stable part of this crate; hidden modules may change.
 
 #[doc(hidden)]
+pub mod client;
+#[doc(hidden)]
 pub mod cluster;
 #[doc(hidden)]
 pub mod corruption;
@@ -15,8 +17,7 @@ pub mod expect;
 #[doc(hidden)]
 pub mod full_lane;
 mod inventory;
-#[doc(hidden)]
-pub mod person;
+mod planted_bugs;
 #[doc(hidden)]
 pub mod protobuf;
 #[doc(hidden)]
@@ -26,11 +27,10 @@ pub mod rest;
 mod scenario;
 #[doc(hidden)]
 pub mod worker;
-mod zoo;
 
 pub use full_lane::FullLane;
 pub use holdfast_worker::{BLACK_BOX, Outcome, Source};
 #[doc(hidden)]
 pub use inventory::inventory;
+pub use planted_bugs::{Planted, Switch};
 pub use scenario::{Run, Scenario};
-pub use zoo::{Planted, Switch};

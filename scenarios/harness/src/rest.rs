@@ -62,9 +62,9 @@ impl RestClient {
         self.client.go_on();
         for attempts in 1.. {
             let (result, detail) = match self.client.send(call).await {
-                Ok(answer) => {
-                    let text = || String::from_utf8_lossy(&answer.body).into();
-                    let body = serde_json::from_slice(&answer.body).unwrap_or_else(|_| text());
+                Ok(response) => {
+                    let text = || String::from_utf8_lossy(&response.body).into();
+                    let body = serde_json::from_slice(&response.body).unwrap_or_else(|_| text());
                     (Ok(body), String::new())
                 }
                 Err(ClientError::Refused(problem)) if is_final(problem.kind) => {

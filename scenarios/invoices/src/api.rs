@@ -130,10 +130,10 @@ impl Api {
     /// Sends one attempt. Returns `None` if it must be retried.
     pub async fn attempt(&mut self, call: &Call) -> Option<Response> {
         match self.clients[self.node as usize].send(call).await {
-            Ok(answer) => {
-                let as_text = |_| String::from_utf8_lossy(&answer.body).into();
+            Ok(response) => {
+                let as_text = |_| String::from_utf8_lossy(&response.body).into();
                 Some(Ok(
-                    serde_json::from_slice(&answer.body).unwrap_or_else(as_text)
+                    serde_json::from_slice(&response.body).unwrap_or_else(as_text)
                 ))
             }
             Err(error) => match error {

@@ -229,43 +229,43 @@ impl Terms<'_> {
             "ExchangedDocumentContext/BusinessProcessSpecifiedDocumentContextParameter/ID",
         ];
         self.text(paths, process);
-        self.group(["", "ExchangedDocument"], |it| {
-            it.value(["ID", "ID"], &document["number"]);
-            it.text([&format!("{root}TypeCode"), "TypeCode"], code);
-            it.date(["IssueDate", "IssueDateTime"], &document["issue_date"]);
+        self.group(["", "ExchangedDocument"], |terms| {
+            terms.value(["ID", "ID"], &document["number"]);
+            terms.text([&format!("{root}TypeCode"), "TypeCode"], code);
+            terms.date(["IssueDate", "IssueDateTime"], &document["issue_date"]);
             let mut notes = Vec::from_iter(
                 items(&document["notes"])
                     .iter()
                     .map(|note| text(note).to_owned()),
             );
             // PEPPOL-EN16931-R002
-            if it.supplement.format == "peppol" {
+            if terms.supplement.format == "peppol" {
                 notes = vec![notes.join("\n")];
             }
             for note in notes {
-                it.text(["Note", "IncludedNote/Content"], &note);
+                terms.text(["Note", "IncludedNote/Content"], &note);
             }
         });
 
-        self.group(["", TRANSACTION], |it| {
+        self.group(["", TRANSACTION], |terms| {
             for (index, line) in items(&document["lines"]).iter().enumerate() {
                 let paths = [&format!("{root}Line"), "IncludedSupplyChainTradeLineItem"];
-                it.group(paths, |it| it.line(index + 1, line));
+                terms.group(paths, |terms| terms.line(index + 1, line));
             }
-            it.group(["", "ApplicableHeaderTradeAgreement"], Terms::agreement);
-            it.group(["Delivery", "ApplicableHeaderTradeDelivery"], |it| {
+            terms.group(["", "ApplicableHeaderTradeAgreement"], Terms::agreement);
+            terms.group(["Delivery", "ApplicableHeaderTradeDelivery"], |terms| {
                 let paths = [
                     "ActualDeliveryDate",
                     "ActualDeliverySupplyChainEvent/OccurrenceDateTime",
                 ];
-                it.date(paths, &document["delivery_date"]);
+                terms.date(paths, &document["delivery_date"]);
                 let paths = [
                     "DeliveryLocation/Address",
                     "ShipToTradeParty/PostalTradeAddress",
                 ];
-                it.group(paths, |it| it.address(&document["delivery_address"]));
+                terms.group(paths, |terms| terms.address(&document["delivery_address"]));
             });
-            it.group(["", "ApplicableHeaderTradeSettlement"], Terms::settlement);
+            terms.group(["", "ApplicableHeaderTradeSettlement"], Terms::settlement);
         });
     }
 
@@ -274,10 +274,10 @@ impl Terms<'_> {
             ["ID", "AssociatedDocumentLineDocument/LineID"],
             &number.to_string(),
         );
-        self.group(["Item", "SpecifiedTradeProduct"], |it| {
-            it.value(["Name", "Name"], &line["name"]);
-            it.value(["Description", "Description"], &line["description"]);
-            it.value(
+        self.group(["Item", "SpecifiedTradeProduct"], |terms| {
+            terms.value(["Name", "Name"], &line["name"]);
+            terms.value(["Description", "Description"], &line["description"]);
+            terms.value(
                 ["SellersItemIdentification/ID", "SellerAssignedID"],
                 &line["product"],
             );
@@ -303,17 +303,18 @@ impl Terms<'_> {
             [unit.unwrap_or("C62"); 2],
         );
 
-        self.group(["", "SpecifiedLineTradeSettlement"], |it| {
-            it.group(["Item/ClassifiedTaxCategory", "ApplicableTradeTax"], |it| {
-                it.category(&line["tax"])
-            });
-            it.period(&line["period"]);
-            it.adjustments(&line["adjustments"]);
+        self.group(["", "SpecifiedLineTradeSettlement"], |terms| {
+            terms.group(
+                ["Item/ClassifiedTaxCategory", "ApplicableTradeTax"],
+                |terms| terms.category(&line["tax"]),
+            );
+            terms.period(&line["period"]);
+            terms.adjustments(&line["adjustments"]);
             let paths = [
                 "LineExtensionAmount",
                 "SpecifiedTradeSettlementLineMonetarySummation/LineTotalAmount",
             ];
-            it.amount(paths, &line["amount"]);
+            terms.amount(paths, &line["amount"]);
         });
     }
 
@@ -330,9 +331,9 @@ impl Terms<'_> {
     }
 
     fn period(&mut self, period: &Value) {
-        self.group(["InvoicePeriod", "BillingSpecifiedPeriod"], |it| {
-            it.date(["StartDate", "StartDateTime"], &period["start"]);
-            it.date(["EndDate", "EndDateTime"], &period["end"]);
+        self.group(["InvoicePeriod", "BillingSpecifiedPeriod"], |terms| {
+            terms.date(["StartDate", "StartDateTime"], &period["start"]);
+            terms.date(["EndDate", "EndDateTime"], &period["end"]);
         });
     }
 
@@ -345,23 +346,26 @@ impl Terms<'_> {
         for adjustment in items(adjustments) {
             let is_charge = adjustment["is_charge"] == true;
             let reason = adjustment["reason"].as_str();
-            self.group(["AllowanceCharge", "SpecifiedTradeAllowanceCharge"], |it| {
-                it.text(
-                    ["ChargeIndicator", "ChargeIndicator/Indicator"],
-                    &is_charge.to_string(),
-                );
-                let reason = reason.unwrap_or(default_reasons[usize::from(is_charge)]);
-                it.text(["AllowanceChargeReason", "Reason"], reason);
-                it.value(
-                    ["MultiplierFactorNumeric", "CalculationPercent"],
-                    &adjustment["percent"],
-                );
-                it.amount(["Amount", "ActualAmount"], &adjustment["amount"]);
-                it.amount(["BaseAmount", "BasisAmount"], &adjustment["base"]);
-                it.group(["TaxCategory", "CategoryTradeTax"], |it| {
-                    it.category(&adjustment["tax"])
-                });
-            });
+            self.group(
+                ["AllowanceCharge", "SpecifiedTradeAllowanceCharge"],
+                |terms| {
+                    terms.text(
+                        ["ChargeIndicator", "ChargeIndicator/Indicator"],
+                        &is_charge.to_string(),
+                    );
+                    let reason = reason.unwrap_or(default_reasons[usize::from(is_charge)]);
+                    terms.text(["AllowanceChargeReason", "Reason"], reason);
+                    terms.value(
+                        ["MultiplierFactorNumeric", "CalculationPercent"],
+                        &adjustment["percent"],
+                    );
+                    terms.amount(["Amount", "ActualAmount"], &adjustment["amount"]);
+                    terms.amount(["BaseAmount", "BasisAmount"], &adjustment["base"]);
+                    terms.group(["TaxCategory", "CategoryTradeTax"], |terms| {
+                        terms.category(&adjustment["tax"])
+                    });
+                },
+            );
         }
     }
 
@@ -378,11 +382,12 @@ impl Terms<'_> {
         self.value(order, &document["order_reference"]);
         self.group(
             ["AccountingSupplierParty/Party", "SellerTradeParty"],
-            |it| it.party(&document["seller"], it.supplement.participant_ids[0]),
+            |terms| terms.party(&document["seller"], terms.supplement.participant_ids[0]),
         );
-        self.group(["AccountingCustomerParty/Party", "BuyerTradeParty"], |it| {
-            it.party(&document["buyer"], it.supplement.participant_ids[1])
-        });
+        self.group(
+            ["AccountingCustomerParty/Party", "BuyerTradeParty"],
+            |terms| terms.party(&document["buyer"], terms.supplement.participant_ids[1]),
+        );
     }
 
     fn party(&mut self, party: &Value, participant_id: Option<&str>) {
@@ -406,22 +411,22 @@ impl Terms<'_> {
         let participant_id = participant_id.and_then(|id| id.split_once(':'));
         let (scheme, id) = participant_id.unwrap_or(("EM", text(&party["email"])));
         self.attributed(endpoint, id, "schemeID", [scheme; 2]);
-        self.group(["Contact", "DefinedTradeContact"], |it| {
-            it.value(["Name", "PersonName"], &party["contact"]);
-            it.value(
+        self.group(["Contact", "DefinedTradeContact"], |terms| {
+            terms.value(["Name", "PersonName"], &party["contact"]);
+            terms.value(
                 [
                     "Telephone",
                     "TelephoneUniversalCommunication/CompleteNumber",
                 ],
                 &party["phone"],
             );
-            it.value(
+            terms.value(
                 ["ElectronicMail", "EmailURIUniversalCommunication/URIID"],
                 &party["email"],
             );
         });
-        self.group(["PostalAddress", "PostalTradeAddress"], |it| {
-            it.address(&party["address"])
+        self.group(["PostalAddress", "PostalTradeAddress"], |terms| {
+            terms.address(&party["address"])
         });
 
         // BR-O-02
@@ -479,9 +484,9 @@ impl Terms<'_> {
                 "BillingReference/InvoiceDocumentReference",
                 "InvoiceReferencedDocument",
             ],
-            |it| {
-                it.value(["ID", "IssuerAssignedID"], &document["preceding"]["number"]);
-                it.date(
+            |terms| {
+                terms.value(["ID", "IssuerAssignedID"], &document["preceding"]["number"]);
+                terms.date(
                     ["IssueDate", "FormattedIssueDateTime"],
                     &document["preceding"]["issue_date"],
                 );
@@ -489,16 +494,16 @@ impl Terms<'_> {
         );
 
         for total in items(&document["taxes"]) {
-            self.group(["TaxTotal/TaxSubtotal", "ApplicableTradeTax"], |it| {
-                it.amount(["TaxableAmount", "BasisAmount"], &total["taxable"]);
-                it.amount(["TaxAmount", "CalculatedAmount"], &total["amount"]);
-                it.group(["TaxCategory", ""], |it| {
-                    it.category(&total["tax"]);
-                    it.value(
+            self.group(["TaxTotal/TaxSubtotal", "ApplicableTradeTax"], |terms| {
+                terms.amount(["TaxableAmount", "BasisAmount"], &total["taxable"]);
+                terms.amount(["TaxAmount", "CalculatedAmount"], &total["amount"]);
+                terms.group(["TaxCategory", ""], |terms| {
+                    terms.category(&total["tax"]);
+                    terms.value(
                         ["TaxExemptionReason", "ExemptionReason"],
                         &total["tax"]["reason"],
                     );
-                    it.value(
+                    terms.value(
                         ["TaxExemptionReasonCode", "ExemptionReasonCode"],
                         &total["tax"]["reason_code"],
                     );
@@ -549,40 +554,40 @@ impl Terms<'_> {
 
         self.group(
             ["PaymentMeans", "SpecifiedTradeSettlementPaymentMeans"],
-            |it| {
+            |terms| {
                 // UNTDID 4461: 1 is unspecified, 30 a transfer, 58 a SEPA transfer and 68 an online payment service.
-                if it.supplement.is_charged {
-                    return it.text(["PaymentMeansCode", "TypeCode"], "68");
+                if terms.supplement.is_charged {
+                    return terms.text(["PaymentMeansCode", "TypeCode"], "68");
                 }
                 if payment["iban"].is_null() {
-                    let in_cii = if it.supplement.format == "cii" {
+                    let in_cii = if terms.supplement.format == "cii" {
                         ""
                     } else {
                         "TypeCode"
                     };
-                    return it.text(["PaymentMeansCode", in_cii], "1");
+                    return terms.text(["PaymentMeansCode", in_cii], "1");
                 }
                 let code = if document["currency"] == "EUR" {
                     "58"
                 } else {
                     "30"
                 };
-                it.text(["PaymentMeansCode", "TypeCode"], code);
-                it.group(
+                terms.text(["PaymentMeansCode", "TypeCode"], code);
+                terms.group(
                     [
                         "PayeeFinancialAccount",
                         "PayeePartyCreditorFinancialAccount",
                     ],
-                    |it| {
-                        it.value(["ID", "IBANID"], &payment["iban"]);
-                        it.value(["Name", "AccountName"], &payment["account_name"]);
+                    |terms| {
+                        terms.value(["ID", "IBANID"], &payment["iban"]);
+                        terms.value(["Name", "AccountName"], &payment["account_name"]);
                     },
                 );
                 let bank = [
                     "PayeeFinancialAccount/FinancialInstitutionBranch/ID",
                     "PayeeSpecifiedCreditorFinancialInstitution/BICID",
                 ];
-                it.value(bank, &payment["bic"]);
+                terms.value(bank, &payment["bic"]);
             },
         );
     }
@@ -593,7 +598,7 @@ impl Terms<'_> {
         let has = |is_charge| {
             adjustments
                 .iter()
-                .any(|it| (it["is_charge"] == true) == is_charge)
+                .any(|adjustment| (adjustment["is_charge"] == true) == is_charge)
         };
         let is_nonzero = |name: &str| totals[name] != 0;
         for (paths, name, is_stated) in [

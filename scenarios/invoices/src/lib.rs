@@ -22,7 +22,7 @@ pub use business::Business;
 use check::Violation;
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
-    record::own_bug, zoo,
+    planted_bugs, record::own_bug,
 };
 use holdfast_invoices::{CheckMutant, Mutant, Secret, render::Format};
 use holdfast_node::config::EngineConfig;

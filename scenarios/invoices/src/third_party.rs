@@ -53,7 +53,7 @@ fn common_cases() -> Vec<Case> {
 fn ubl_cases() -> Vec<Case> {
     let root = |xml: String, expected: Value| ("<!--root-->", xml, Ok(expected));
     let seller = |xml: &str, expected: Value| ("<!--seller-->", xml.to_owned(), Ok(json!({"seller": expected})));
-    let line = |place, xml: String, expected: Value| (place, xml, Ok(json!({"lines": [expected]})));
+    let line = |marker, xml: String, expected: Value| (marker, xml, Ok(json!({"lines": [expected]})));
     let means = |code| element("PaymentMeans/PaymentMeansCode", code);
     let mandate = element("PaymentMeans/PaymentMandate/ID", "M-1");
     let creditor = "<PartyIdentification><ID schemeID=\"SEPA\">DE98ZZZ</ID></PartyIdentification>";

@@ -3,7 +3,7 @@
 use holdfast_harness::{
     Planted,
     Switch::{Kademlia, Peers},
-    zoo,
+    planted_bugs,
 };
 use holdfast_kademlia::{CodecMutant as D, Mutant as K, StoreMutant as S};
 use holdfast_peers::Mutant as P;

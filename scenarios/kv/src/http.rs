@@ -9,7 +9,9 @@ use holdfast_client::{
         TxnRequest, TxnResult, Value, WatchEvent,
     },
 };
-use holdfast_sim::check::kv::{Answer, Body, Call, Change, Found};
+use holdfast_sim::check::kv::{Body, Call, Change, Found, Response};
+
+pub use crate::compat::http_aliases::*;
 
 /// The number of keys per page, for clients that paginate.
 const PAGE: u64 = 2;
@@ -29,24 +31,24 @@ pub enum CompareBy {
 ///
 /// # Errors
 /// Returns the client's error. Unless [`ClientError::is_definite`] is true, the call may have been executed.
-pub async fn carry_out(client: &Client, by: CompareBy, call: &Call) -> Result<Answer, ClientError> {
+pub async fn execute(client: &Client, by: CompareBy, call: &Call) -> Result<Response, ClientError> {
     match *call {
         Call::PutMany { .. } => {
             let reply = client.txn(&put_all(call)).await?;
-            Ok(answer(reply.revision, Body::Put))
+            Ok(response(reply.revision, Body::Put))
         }
         Call::Put { key, value } if by == CompareBy::Txn => {
             let reply = client.txn(&put_and_return(key, value)).await?;
-            Ok(answer(reply.revision, Body::Put))
+            Ok(response(reply.revision, Body::Put))
         }
         Call::Put { key, value } => {
             let key = key_bytes(key);
             let put = client.put(&key, value_bytes(value), Condition::None);
-            Ok(answer(put.await?.revision, Body::Put))
+            Ok(response(put.await?.revision, Body::Put))
         }
         Call::Delete { key } => {
             let reply = client.delete(&key_bytes(key), Condition::None).await?;
-            Ok(answer(reply.revision, Body::Deleted(reply.deleted == 1)))
+            Ok(response(reply.revision, Body::Deleted(reply.deleted == 1)))
         }
         Call::CompareAndSet {
             key,
@@ -62,7 +64,10 @@ pub async fn carry_out(client: &Client, by: CompareBy, call: &Call) -> Result<An
                     "the revision of the value that {call} replaced"
                 );
             }
-            Ok(answer(reply.revision, Body::CompareAndSet(reply.succeeded)))
+            Ok(response(
+                reply.revision,
+                Body::CompareAndSet(reply.succeeded),
+            ))
         }
         Call::CompareAndSet {
             key,
@@ -87,7 +92,7 @@ pub async fn carry_out(client: &Client, by: CompareBy, call: &Call) -> Result<An
 }
 
 /// Reads a range page by page. All pages must report the revision of the first.
-async fn read_pages(client: &Client, keys: KeySet) -> Result<Answer, ClientError> {
+async fn read_pages(client: &Client, keys: KeySet) -> Result<Response, ClientError> {
     let mut query = RangeQuery {
         keys,
         limit: Some(PAGE),
@@ -104,12 +109,12 @@ async fn read_pages(client: &Client, keys: KeySet) -> Result<Answer, ClientError
         all.extend(page.kvs.iter().map(found));
         query.cursor = page.next;
         if query.cursor.is_none() {
-            return Ok(answer(first, Body::Read(all)));
+            return Ok(response(first, Body::Read(all)));
         }
     }
 }
 
-async fn read(client: &Client, keys: KeySet) -> Result<Answer, ClientError> {
+async fn read(client: &Client, keys: KeySet) -> Result<Response, ClientError> {
     let query = RangeQuery {
         keys,
         ..RangeQuery::default()
@@ -117,21 +122,21 @@ async fn read(client: &Client, keys: KeySet) -> Result<Answer, ClientError> {
     let reply = client.range(&query).await?;
     assert!(!reply.more, "the keys must fit in one response");
     let found = reply.kvs.iter().map(found).collect();
-    Ok(answer(reply.revision, Body::Read(found)))
+    Ok(response(reply.revision, Body::Read(found)))
 }
 
-fn answer(revision: u64, body: Body) -> Answer {
-    Answer { revision, body }
+fn response(revision: u64, body: Body) -> Response {
+    Response { revision, body }
 }
 
 /// Converts the result of a conditional put, whether or not its condition held.
-fn conditional(result: Result<u64, ClientError>) -> Result<Answer, ClientError> {
+fn conditional(result: Result<u64, ClientError>) -> Result<Response, ClientError> {
     match result {
-        Ok(revision) => Ok(answer(revision, Body::CompareAndSet(true))),
+        Ok(revision) => Ok(response(revision, Body::CompareAndSet(true))),
         Err(ClientError::Refused(problem)) if problem.kind == ProblemKind::PreconditionFailed => {
             let revision = problem.extra.get("revision").and_then(|r| r.as_u64());
             let revision = revision.expect("a failed precondition tells the revision");
-            Ok(answer(revision, Body::CompareAndSet(false)))
+            Ok(response(revision, Body::CompareAndSet(false)))
         }
         Err(error) => Err(error),
     }

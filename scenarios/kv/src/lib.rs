@@ -20,13 +20,13 @@ use holdfast_sim::plan::{FaultPlan, Menu};
 pub struct RaftKv;
 
 /// In the full lane, one in this many seeds has no faults.
-const CALM: u64 = 8;
+const FAULT_FREE_ONE_IN: u64 = 8;
 
 impl RaftKv {
     /// Returns the fault plan for a seed.
     pub fn plan(lane: Lane, seed: u64) -> FaultPlan {
-        match lane == Lane::Full && seed % CALM == CALM - 1 {
-            true => calm(seed),
+        match lane == Lane::Full && seed % FAULT_FREE_ONE_IN == FAULT_FREE_ONE_IN - 1 {
+            true => fault_free_plan(seed),
             false => FaultPlan::draw(seed, &menu(lane)),
         }
     }
@@ -71,7 +71,7 @@ impl Scenario for RaftKv {
 
 /// Returns a fault-free plan for the first seconds of a new cluster. Only such a run can require a response to every
 /// request.
-fn calm(seed: u64) -> FaultPlan {
+fn fault_free_plan(seed: u64) -> FaultPlan {
     let mut plan = FaultPlan::quiet(NAME, seed, 3, 2_000_000_000);
     (plan.liveness_ns, plan.network.delay_min_ns) = (14_000_000_000, 3_000_000);
     plan

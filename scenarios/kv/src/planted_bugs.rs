@@ -3,7 +3,7 @@
 use holdfast_harness::{
     Planted,
     Switch::{Kv, Replica},
-    zoo,
+    planted_bugs,
 };
 use holdfast_kv::Mutant as V;
 use holdfast_log::Mutant as L;

@@ -1,14 +1,13 @@
-//! Ledger nodes, with TigerBeetle clients ([`Banker`]) and an HTTP client ([`RestClient`]).
+//! Ledger nodes, with TigerBeetle clients ([`LedgerClient`]) and an HTTP client ([`RestClient`]).
 //!
 //! Each client has its own accounts and retries until it gets a response, so its model predicts every response. At the
 //! end, every node must have exactly what the models have.
 
 use super::{
-    NAME,
-    banker::Banker,
-    mock_server,
+    NAME, mock_server,
     rest::RestClient,
     session::{CLUSTER, PORT},
+    tigerbeetle_client::LedgerClient,
 };
 use holdfast_harness::{FullLane, Run, cluster, events::EventMenu, record::own_bug};
 use holdfast_ledger_fast_lane::model::SECOND;
@@ -17,7 +16,7 @@ use holdfast_ledger_service::{LedgerTestHooks, Mutant};
 use holdfast_runtime::ServiceList;
 use holdfast_sim::{
     check::Violation,
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
     plan::FaultPlan,
 };
@@ -58,8 +57,8 @@ pub(super) static FULL: FullLane = FullLane {
 pub(super) type Checked<T = ()> = Result<T, Violation>;
 
 /// Returns the random stream for the settings of client `number`, counted from 1, or of the scenario.
-pub(super) fn settings(seed: u64, number: u8) -> Draws {
-    Draws::new(seed, Domain::Workload, SETTINGS + u64::from(number))
+pub(super) fn settings(seed: u64, number: u8) -> SeededRng {
+    SeededRng::new(seed, Domain::Workload, SETTINGS + u64::from(number))
 }
 
 fn faults(seed: u64) -> FaultPlan {
@@ -95,22 +94,22 @@ pub fn adapt(node: u32, config: &mut LedgerConfig) {
 
 /// Runs the clients and their checks. Returns the number of operations.
 pub async fn work(world: World) -> u64 {
-    let mut draws = settings(world.plan().seed, u8::MAX);
-    let bankers = *draws.pick(&[0, 1, 1, 1, 1, MAX_BANKERS]);
+    let mut rng = settings(world.plan().seed, u8::MAX);
+    let bankers = *rng.pick(&[0, 1, 1, 1, 1, MAX_BANKERS]);
     let own = world.clone();
     let rest = world.client("rest", move |host| async move {
-        let is_alone = bankers == 0 && !own.is_shared_by_workloads();
-        report(&own, RestClient::work(&own, &host, is_alone).await)
+        let is_sole_client = bankers == 0 && !own.is_shared_by_workloads();
+        report(&own, RestClient::work(&own, &host, is_sole_client).await)
     });
     let bankers = (1..=bankers).map(|number| {
         let own = world.clone();
         world.client(&format!("banker-{number}"), move |host| async move {
-            report(&own, Banker::work(&own, &host, number).await)
+            report(&own, LedgerClient::work(&own, &host, number).await)
         })
     });
 
     let bankers = futures_util::future::join_all(bankers).await;
-    let bankers: Option<Vec<Banker>> = bankers.into_iter().map(Option::flatten).collect();
+    let bankers: Option<Vec<LedgerClient>> = bankers.into_iter().map(Option::flatten).collect();
     let Some((mut rest, bankers)) = rest.await.flatten().zip(bankers) else {
         return 0;
     };
@@ -119,11 +118,11 @@ pub async fn work(world: World) -> u64 {
     let own = world.clone();
     let auditor = world.client("auditor", move |host| async move {
         let mut operations = 0;
-        for banker in bankers {
-            operations += report(&own, banker.audit(&host).await)?;
+        for client in bankers {
+            operations += report(&own, client.audit(&host).await)?;
         }
         operations += report(&own, rest.audit(&host).await)?;
-        report(&own, mock_server::check_client(&host, &mut draws).await)?;
+        report(&own, mock_server::check_client(&host, &mut rng).await)?;
         Some(operations)
     });
     auditor.await.flatten().unwrap_or(0)

@@ -3,17 +3,17 @@
 //! Both lanes compare it with an independent model. The fast lane runs one replica's state machine on a disk. The full
 //! lane uses full nodes, over the TigerBeetle protocol and HTTP.
 
-mod banker;
 #[doc(hidden)]
 pub mod full;
 mod mock_server;
 mod rest;
 mod session;
+mod tigerbeetle_client;
 
 pub use holdfast_ledger_fast_lane::*;
 
 use holdfast_harness::{
-    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, record::own_bug, zoo,
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, planted_bugs, record::own_bug,
 };
 use holdfast_ledger_fast_lane as fast;
 use holdfast_ledger_service::Mutant;

@@ -18,7 +18,7 @@ use holdfast_ledger_fast_lane::{
     sessions::{Eviction, REGISTER, RELEASE},
 };
 use holdfast_ledger_service::{Client, Evicted};
-use holdfast_sim::{check::Violation, draw::Draws};
+use holdfast_sim::{check::Violation, draw::SeededRng};
 use std::{fmt::Debug, net::Ipv4Addr, time::Duration};
 use tokio::io::AsyncWriteExt;
 
@@ -42,8 +42,8 @@ enum Fault {
 type Call = (Request, Vec<u8>);
 
 /// Checks a session in which one request meets a fault, and that ends with an eviction.
-pub(super) async fn check_client(host: &Host, draws: &mut Draws) -> Checked {
-    let calls = calls(draws);
+pub(super) async fn check_client(host: &Host, rng: &mut SeededRng) -> Checked {
+    let calls = calls(rng);
     let address = (Ipv4Addr::LOCALHOST, PORTS[1]).into();
     let listener = host.network.listen(address).await;
     let server = Server {
@@ -52,23 +52,23 @@ pub(super) async fn check_client(host: &Host, draws: &mut Draws) -> Checked {
         stream: None,
         context: 0,
     };
-    let session = try_join(server.serve(&calls, draws), run_client(host, &calls));
+    let session = try_join(server.serve(&calls, rng), run_client(host, &calls));
     let ended = host.timeout(Duration::from_secs(5), session).await;
     ended
         .map_err(|_| failed("the end of the session", "a timeout"))?
         .map(drop)
 }
 
-fn calls(draws: &mut Draws) -> Vec<Call> {
-    let mut generator = Generator::new(draws, 1);
+fn calls(rng: &mut SeededRng) -> Vec<Call> {
+    let mut generator = Generator::new(rng, 1);
     let mut model = Model::default();
     let mut calls = Vec::new();
     for step in 0..5 {
         generator.begin_step(step, 0);
         let ids = |ids: Vec<&u128>| ids.into_iter().copied().chain([1]).collect();
         let batches = match step {
-            0 => vec![Batch::CreateAccounts(generator.main_accounts(draws))],
-            1 | 2 => generator.write(draws, &model, 1).0,
+            0 => vec![Batch::CreateAccounts(generator.main_accounts(rng))],
+            1 | 2 => generator.write(rng, &model, 1).0,
             3 => vec![Batch::LookupAccounts(ids(model
                 .accounts()
                 .keys()
@@ -89,7 +89,7 @@ async fn run_client(host: &Host, calls: &[Call]) -> Checked {
     /// Concatenates the encodings of results.
     macro_rules! encode {
         ($results:expr) => {
-            $results.map(|all| Vec::from_iter(all.into_iter().flat_map(|one| one.to_bytes())))
+            $results.map(|all| Vec::from_iter(all.into_iter().flat_map(|result| result.to_bytes())))
         };
     }
 
@@ -138,12 +138,12 @@ struct Server<'a> {
 }
 
 impl Server<'_> {
-    async fn serve(mut self, calls: &[Call], draws: &mut Draws) -> Checked {
+    async fn serve(mut self, calls: &[Call], rng: &mut SeededRng) -> Checked {
         let registration = (REGISTER, vec![0; 256], vec![0; 64]);
         let calls = calls
             .iter()
             .map(|(request, reply)| (request.operation(), request.body(), reply.clone()));
-        let faulty = u128::from(draws.range(0, calls.len() as u64 + 1));
+        let faulty = u128::from(rng.range(0, calls.len() as u64 + 1));
         for (number, (operation, body, reply)) in (0..).zip([registration].into_iter().chain(calls))
         {
             let fields = [
@@ -157,7 +157,7 @@ impl Server<'_> {
             let request = frame(REQUEST, &fields, body);
             self.expect(&request).await?;
 
-            self.context = draws.bits().into();
+            self.context = rng.bits().into();
             let fields = [
                 (REPLY_REQUEST_CHECKSUM, request.get(common::CHECKSUM)),
                 (REPLY_CONTEXT, self.context),
@@ -165,9 +165,9 @@ impl Server<'_> {
             ];
             let reply = to_bytes(&frame(REPLY, &fields, reply));
             if number == faulty {
-                self.force_retry(&request, reply.clone(), draws).await?;
+                self.force_retry(&request, reply.clone(), rng).await?;
             }
-            if draws.chance(0.3) {
+            if rng.chance(0.3) {
                 let late_reply = frame(REPLY, &[], vec![0; 128]);
                 self.send(&to_bytes(&late_reply)).await?;
             }
@@ -185,11 +185,11 @@ impl Server<'_> {
         &mut self,
         request: &Frame,
         mut reply: Vec<u8>,
-        draws: &mut Draws,
+        rng: &mut SeededRng,
     ) -> Checked {
-        let at = draws.range(0, reply.len() as u64) as usize;
+        let at = rng.range(0, reply.len() as u64) as usize;
         let began = self.host.now();
-        match draws.pick(&[Fault::Silence, Fault::Truncated, Fault::Corrupt]) {
+        match rng.pick(&[Fault::Silence, Fault::Truncated, Fault::Corrupt]) {
             Fault::Silence => self.host.sleep(TIMEOUT).await,
             Fault::Truncated => self.send(&reply[..at]).await?,
             Fault::Corrupt => {

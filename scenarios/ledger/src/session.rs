@@ -8,7 +8,7 @@ use holdfast_ledger_fast_lane::{
     request::Request,
     sessions::{Eviction, REGISTER, RELEASE},
 };
-use holdfast_sim::{check::Violation, draw::Draws, full::World};
+use holdfast_sim::{check::Violation, draw::SeededRng, full::World};
 use std::{io, time::Duration};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -153,34 +153,34 @@ impl Session {
     }
 
     /// Sends a request for which an unregistered client must be evicted.
-    pub(super) async fn provoke_eviction(&mut self, draws: &mut Draws) -> Checked {
+    pub(super) async fn provoke_eviction(&mut self, rng: &mut SeededRng) -> Checked {
         // A lookup of no accounts.
         let mut lookup = vec![0xff; 12];
         lookup.extend([0, 0, 1, 0]);
-        let (operation, release, body, reason) = match draws.range(0, 11) {
+        let (operation, release, body, reason) = match rng.range(0, 11) {
             0 => (REGISTER, 0x10ff, vec![0; 256], Eviction::ReleaseTooLow),
             1 => (REGISTER, 0x1200, vec![0; 256], Eviction::ReleaseTooHigh),
             2 => (REGISTER, RELEASE, vec![0; 255], Eviction::InvalidBodySize),
             3 => (
-                *draws.pick(&[128, 148, 255]),
+                *rng.pick(&[128, 148, 255]),
                 RELEASE,
                 lookup,
                 Eviction::InvalidOperation,
             ),
             4 | 5 => (
-                *draws.pick(&[137, 142, 147]),
+                *rng.pick(&[137, 142, 147]),
                 RELEASE,
                 lookup,
                 Eviction::InvalidBody,
             ),
             6..9 => {
                 // Any other padding, number of ids or number of batches contradicts the body's length.
-                lookup[*draws.pick(&[0, 11, 12, 13, 14, 15])] ^= 1;
+                lookup[*rng.pick(&[0, 11, 12, 13, 14, 15])] ^= 1;
                 (140, RELEASE, lookup, Eviction::InvalidBody)
             }
             _ => (
                 140,
-                *draws.pick(&[0x1100, 0x11ff]),
+                *rng.pick(&[0x1100, 0x11ff]),
                 lookup,
                 Eviction::NoSession,
             ),
@@ -199,8 +199,8 @@ impl Session {
     }
 
     /// Sends a registration that must get no response.
-    pub(super) async fn send_invalid_frame(&mut self, draws: &mut Draws) -> Checked {
-        let reserved = *draws.pick(&[16, 48, 116, 144, 184, 197, 255]);
+    pub(super) async fn send_invalid_frame(&mut self, rng: &mut SeededRng) -> Checked {
+        let reserved = *rng.pick(&[16, 48, 116, 144, 184, 197, 255]);
         let flaws = [
             ("another cluster", common::CLUSTER, 1),
             ("no client id", REQUEST_CLIENT, 0),
@@ -210,7 +210,7 @@ impl Session {
             ("a corrupt header", REQUEST_NUMBER, 0),
             ("a corrupt body", REQUEST_NUMBER, 0),
         ];
-        let (flaw, field, value) = draws.pick(&flaws).clone();
+        let (flaw, field, value) = rng.pick(&flaws).clone();
         let fields = [(REQUEST_CLIENT, u128::MAX), (field, value)];
         let mut frame = self.frame(REGISTER, &fields, vec![0; 256]);
         frame.header[REQUEST_PARENT.start] ^= u8::from(flaw == "a corrupt header");

@@ -72,15 +72,15 @@ fn counts(job: &CheckJob, rows: &[LinkResult]) -> Result<(), Broken> {
 
 /// Checks that the count for each verdict matches the results.
 fn verdict_counts(verdicts: &BTreeMap<String, u64>, rows: &[LinkResult]) -> Result<(), Broken> {
-    let mut there: BTreeMap<String, u64> = BTreeMap::new();
+    let mut actual: BTreeMap<String, u64> = BTreeMap::new();
     for row in rows {
         let name = row.verdict.map_or("pending", |verdict| verdict.name());
-        *there.entry(name.to_owned()).or_default() += 1;
+        *actual.entry(name.to_owned()).or_default() += 1;
     }
-    match there == *verdicts {
+    match actual == *verdicts {
         true => Ok(()),
         false => {
-            let message = format!("the job reports {verdicts:?}; the results have {there:?}");
+            let message = format!("the job reports {verdicts:?}; the results have {actual:?}");
             Err(("right-counts", message))
         }
     }
@@ -88,14 +88,18 @@ fn verdict_counts(verdicts: &BTreeMap<String, u64>, rows: &[LinkResult]) -> Resu
 
 /// Checks that the links of each page are numbered from 0, with one result each.
 fn once(rows: &[LinkResult]) -> Result<(), Broken> {
-    let mut places: BTreeMap<&Option<String>, BTreeSet<u32>> = BTreeMap::new();
+    let mut by_source: BTreeMap<&Option<String>, BTreeSet<u32>> = BTreeMap::new();
     for row in rows {
-        if !places.entry(&row.source).or_default().insert(row.ordinal) {
+        if !by_source
+            .entry(&row.source)
+            .or_default()
+            .insert(row.ordinal)
+        {
             let message = format!("link {} of {:?} is reported twice", row.ordinal, row.source);
             return Err(("each-link-once", message));
         }
     }
-    for (source, ordinals) in places {
+    for (source, ordinals) in by_source {
         let next = ordinals.last().map_or(0, |last| last + 1);
         if let Some(gap) = (0..next).find(|ordinal| !ordinals.contains(ordinal)) {
             return Err((
@@ -161,8 +165,8 @@ impl Question<'_> {
             }
             for target in links.get(page.as_str()).into_iter().flatten() {
                 let next = without_fragment(target);
-                let truth = self.web.truth().get(next).or(self.web.truth().get(target));
-                let is_there = truth.is_some_and(|e| e.verdicts == [Verdict::Alive]);
+                let expectation = self.web.truth().get(next).or(self.web.truth().get(target));
+                let is_there = expectation.is_some_and(|e| e.verdicts == [Verdict::Alive]);
                 let is_known = links.contains_key(next);
                 if is_there && is_known && self.is_inside(next) && !self.is_forbidden(next) {
                     queue.push_back((next.to_owned(), depth + 1));
@@ -197,7 +201,7 @@ fn complete(question: &Question<'_>, rows: &[LinkResult]) -> Result<(), Broken> 
             return Err(("each-link-once", format!("no links were found on {page}")));
         }
     }
-    for (page, mut there) in found {
+    for (page, mut actual) in found {
         let Some(expected) = links.get(page) else {
             continue;
         };
@@ -211,18 +215,18 @@ fn complete(question: &Question<'_>, rows: &[LinkResult]) -> Result<(), Broken> 
             ));
         }
         let mut expected: Vec<String> = expected.iter().map(|target| name(target)).collect();
-        there.sort_unstable();
+        actual.sort_unstable();
         expected.sort_unstable();
-        let missing = less(&expected, &there);
+        let missing = less(&expected, &actual);
         if !missing.is_empty() {
-            let message = format!("links {missing:?} are missing on {page}; found {there:?}");
+            let message = format!("links {missing:?} are missing on {page}; found {actual:?}");
             return Err(("each-link-once", message));
         }
         let is_decoy = |target: &&&str| {
-            let truth = question.web.truth().get(target);
-            truth.is_some_and(|truth| truth.verdicts.is_empty())
+            let expectation = question.web.truth().get(target);
+            expectation.is_some_and(|expectation| expectation.verdicts.is_empty())
         };
-        if let Some(decoy) = less(&there, &expected).iter().find(is_decoy) {
+        if let Some(decoy) = less(&actual, &expected).iter().find(is_decoy) {
             return Err((
                 "each-link-once",
                 format!("{decoy} on {page} was reported but is not a link"),
@@ -238,8 +242,8 @@ fn less<'a>(some: &'a [String], others: &[String]) -> Vec<&'a str> {
     for other in others {
         *counts.entry(other).or_default() += 1;
     }
-    let is_more = |one: &&'a String| {
-        let left = counts.entry(one.as_str()).or_default();
+    let is_more = |item: &&'a String| {
+        let left = counts.entry(item.as_str()).or_default();
         *left -= 1;
         *left < 0
     };
@@ -247,7 +251,7 @@ fn less<'a>(some: &'a [String], others: &[String]) -> Vec<&'a str> {
 }
 
 /// Converts the engine's verdict to the model's.
-fn said(row: &LinkResult) -> Option<Verdict> {
+fn model_verdict(row: &LinkResult) -> Option<Verdict> {
     use holdfast_links::Verdict as V;
     Some(match row.verdict? {
         V::Dead if row.reason.starts_with("invalid_url") => Verdict::InvalidUrl,
@@ -271,31 +275,31 @@ fn said(row: &LinkResult) -> Option<Verdict> {
 /// not checked.
 fn verdict(question: &Question<'_>, row: &LinkResult) -> Result<(), Broken> {
     let target = normal(&row.target);
-    let Some(truth) = question.web.truth().get(&target) else {
+    let Some(expectation) = question.web.truth().get(&target) else {
         return Ok(());
     };
-    let said = said(row).expect("it was seen that all have one");
+    let reported = model_verdict(row).expect("it was seen that all have one");
     let options = question.options;
-    let is_right = truth.verdicts.contains(&said)
+    let is_right = expectation.verdicts.contains(&reported)
         // The link was not checked.
         || (row.reason == "external" && !options.external && !question.is_inside(&target))
         || row.reason == "not_asked_by_get"
         // External hosts are not probed with nonexistent URLs. Only their titles are used, and those of the model do
         // not indicate a 404.
-        || (truth.verdicts == [Verdict::Soft404]
+        || (expectation.verdicts == [Verdict::Soft404]
             && !question.is_inside(&target)
-            && said == Verdict::Alive)
+            && reported == Verdict::Alive)
         || (!options.fragments
-            && truth.verdicts.contains(&Verdict::FragmentMissing)
-            && matches!(said, Verdict::Alive | Verdict::Moved))
+            && expectation.verdicts.contains(&Verdict::FragmentMissing)
+            && matches!(reported, Verdict::Alive | Verdict::Moved))
         || (question.was_cut
-            && matches!(said, Verdict::Dead | Verdict::Flaky | Verdict::Unverifiable));
+            && matches!(reported, Verdict::Dead | Verdict::Flaky | Verdict::Unverifiable));
     if is_right {
         return Ok(());
     }
     let message = format!(
-        "{target} ({}) on {:?}: got {said:?} ({}, {} attempts: {}), expected {:?}",
-        truth.case, row.source, row.reason, row.attempts, row.detail, truth.verdicts
+        "{target} ({}) on {:?}: got {reported:?} ({}, {} attempts: {}), expected {:?}",
+        expectation.case, row.source, row.reason, row.attempts, row.detail, expectation.verdicts
     );
     Err(("right-verdict", message))
 }
@@ -435,7 +439,7 @@ mod tests {
     }
 
     #[test]
-    fn the_model_s_own_answer_is_right() {
+    fn the_model_s_own_result_is_right() {
         assert_eq!(after(|_, _| ()), None);
     }
 

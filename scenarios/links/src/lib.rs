@@ -2,28 +2,28 @@
 //! and read their results, while all faults on the menu are injected into the nodes.
 //!
 //! The web's servers run as simulator clients, so their only faults are partitions from the nodes in some seeds. In the
-//! other seeds (see [`errand::Chosen::is_cut`]), every verdict must be correct. Their links have
+//! other seeds (see [`jobs::Chosen::is_cut`]), every verdict must be correct. Their links have
 //! [constant latency](holdfast_sim::link::Links::steady), so a request's send time follows from its arrival time.
 //!
-//! [`errand`] generates the workload, [`stage`] holds the shared state, [`people`] has the clients, and [`site`] serves
-//! the web. [`judge`] runs the final checks: [`expect`] for job results, and [`polite`] for server logs.
+//! [`jobs`] generates the workload, [`stage`] holds the shared state, [`workload`] has the clients, and [`site`] serves
+//! the web. [`check`] runs the final checks: [`expect`] for job results, and [`politeness`] for server logs.
 
-mod errand;
+mod check;
+mod compat;
 mod expect;
-mod judge;
-mod people;
+mod jobs;
 mod planted_bugs;
-mod polite;
+mod politeness;
 mod requester;
 mod site;
 mod stage;
 pub mod web;
+mod workload;
 
 #[doc(hidden)]
 pub use planted_bugs::BUGS;
 
 use crate::web::Web;
-use errand::{Chosen, LEFT_OUT, MOST_JOBS};
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario,
     cluster::{self, Process, endpoints},
@@ -35,16 +35,17 @@ use holdfast_record::worker::ScenarioInfo;
 use holdfast_runtime::{Catalog, ServiceList, catalog};
 use holdfast_runtime::{Hooks, LaunchFailure, Node, NodeConfig};
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
     plan::{FaultKind, FaultPlan, MAX_FAULTS, Menu, Target},
 };
 use holdfast_tables::OutboxBounds;
-use people::Jobs;
+use jobs::{Chosen, LEFT_OUT, MAX_JOBS};
 use site::{Sites, WEB_MACHINES};
 use stage::Stage;
 use std::{convert::Infallible, sync::Arc, time::Duration};
 use tokio::sync::Notify;
+use workload::Jobs;
 
 /// The services of the full lane's nodes.
 #[doc(hidden)]
@@ -109,7 +110,7 @@ impl BrokenLinks {
             }
         }
         set_clocks(&mut plan);
-        if !errand::choose(&plan).is_cut {
+        if !jobs::choose(&plan).is_cut {
             cluster::spare_clients(&mut plan);
         }
         plan
@@ -119,8 +120,8 @@ impl BrokenLinks {
 /// In some seeds, steps every clock while a leader is partitioned. That leader keeps sending requests until its lease
 /// expires, and its successor must wait for the expiry regardless of the wall clock.
 fn set_clocks(plan: &mut FaultPlan) {
-    let mut draws = Draws::new(plan.seed, Domain::Workload, CLOCKS);
-    if !draws.chance(0.4) {
+    let mut rng = SeededRng::new(plan.seed, Domain::Workload, CLOCKS);
+    if !rng.chance(0.4) {
         return;
     }
     let is_cut_off = |kind: &FaultKind| match kind {
@@ -131,9 +132,9 @@ fn set_clocks(plan: &mut FaultPlan) {
     let cuts = plan.faults.iter().filter(|fault| is_cut_off(&fault.kind));
     let cuts: Vec<u64> = cuts.map(|fault| fault.at_ns).collect();
     for at in cuts {
-        let at_ns = at + draws.magnitude(SECOND / 4, 4 * SECOND);
-        let delta_ns = draws.range(5 * SECOND, 20 * SECOND) as i64;
-        let back = draws.chance(0.3);
+        let at_ns = at + rng.magnitude(SECOND / 4, 4 * SECOND);
+        let delta_ns = rng.range(5 * SECOND, 20 * SECOND) as i64;
+        let back = rng.chance(0.3);
         if at_ns < plan.horizon_ns && plan.faults.len() < MAX_FAULTS {
             let (targets, delta_ns) = (vec![Target::All], if back { -delta_ns } else { delta_ns });
             plan.add(at_ns, None, FaultKind::ClockStep { targets, delta_ns });
@@ -146,7 +147,7 @@ static FULL: FullLane = FullLane {
     default_seeds: 60,
     marks: MARKS,
     // The web's machines, the job owners, the reader and the checker.
-    clients: WEB_MACHINES + MOST_JOBS + 2,
+    clients: WEB_MACHINES + MAX_JOBS + 2,
     faults: BrokenLinks::plan,
     events: EventMenu::cluster(&["link"]).without_restore(),
     max_clock_error_ns: None,
@@ -193,7 +194,7 @@ fn menu() -> Menu {
 /// Runs a seed. Returns the number of links checked.
 async fn simulate(world: World, run: Run) -> u64 {
     let plan = world.plan();
-    let (stage, chosen) = (Stage::new(world.clone()), errand::choose(&plan));
+    let (stage, chosen) = (Stage::new(world.clone()), jobs::choose(&plan));
     let web = Web::simulated_without(plan.seed, chosen.hosts, LEFT_OUT);
     let sites = Sites::new(&stage, &web);
     let process = Checker {
@@ -205,14 +206,14 @@ async fn simulate(world: World, run: Run) -> u64 {
     cluster::start_processes(&world, process);
     sites.serve(&chosen);
     let jobs = Jobs::default();
-    let mut errands = chosen.errands.clone();
-    let asked: Vec<_> = errands
+    let mut job_specs = chosen.job_specs.clone();
+    let clients: Vec<_> = job_specs
         .iter_mut()
-        .map(|errand| {
-            errand.set_starts(&web, plan.seed);
-            let (stage, errand, jobs) = (stage.clone(), errand.clone(), jobs.clone());
-            world.client(&format!("person-{}", errand.number + 1), move |host| {
-                people::ask(stage, host, errand, jobs)
+        .map(|spec| {
+            spec.set_starts(&web, plan.seed);
+            let (stage, spec, jobs) = (stage.clone(), spec.clone(), jobs.clone());
+            world.client(&format!("person-{}", spec.number + 1), move |host| {
+                workload::run_job(stage, host, spec, jobs)
             })
         })
         .collect();
@@ -220,32 +221,32 @@ async fn simulate(world: World, run: Run) -> u64 {
     let reader = {
         let (stage, done) = (stage.clone(), done.clone());
         world.client("reader", move |host| {
-            people::read_along(stage, host, jobs, done)
+            workload::read_along(stage, host, jobs, done)
         })
     };
     let mut ended = Vec::new();
-    for person in asked {
-        ended.extend(person.await.flatten());
+    for client in clients {
+        ended.extend(client.await.flatten());
     }
     done.notify_one();
     reader.await;
     cluster::settle(&world).await;
     let endpoints = endpoints(plan.nodes);
-    let judge = world.client("judge", move |host| async move {
-        judge::judge(&stage, &host, endpoints, &chosen, &sites, &ended).await
+    let checker = world.client("judge", move |host| async move {
+        check::check(&stage, &host, endpoints, &chosen, &sites, &ended).await
     });
-    judge.await.unwrap_or(0)
+    checker.await.unwrap_or(0)
 }
 
 /// Returns the outbox bounds. Some seeds use small ones, so that small sites reach limits that otherwise only the
 /// largest do.
 fn outbox(seed: u64) -> OutboxBounds {
-    let mut draws = Draws::new(seed, Domain::Workload, OUTBOX);
-    match draws.chance(0.4) {
+    let mut rng = SeededRng::new(seed, Domain::Workload, OUTBOX);
+    match rng.chance(0.4) {
         true => OutboxBounds {
-            rows: draws.magnitude(20, 400) as usize,
-            rows_of_lane: draws.magnitude(2, 20) as usize,
-            at_once: draws.magnitude(5, 50) as usize,
+            rows: rng.magnitude(20, 400) as usize,
+            rows_of_lane: rng.magnitude(2, 20) as usize,
+            at_once: rng.magnitude(5, 50) as usize,
         },
         false => OutboxBounds::default(),
     }

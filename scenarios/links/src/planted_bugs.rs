@@ -3,7 +3,7 @@
 use holdfast_harness::{
     Planted,
     Switch::{Links, Tables},
-    zoo,
+    planted_bugs,
 };
 use holdfast_links::Mutant as C;
 use holdfast_tables::Mutant as T;

@@ -6,7 +6,7 @@ use holdfast_harness::cluster::{CLIENT_PORT, name};
 use holdfast_host::Host;
 use holdfast_http::{BodyPolicy, Client, ClientConfig, Request, tls::Roots};
 use holdfast_links::CheckJob;
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use http::{Method, StatusCode};
 use serde::de::DeserializeOwned;
 use std::{fmt, time::Duration};
@@ -17,7 +17,7 @@ const ATTEMPT: Duration = Duration::from_millis(700);
 /// The maximum delay between two attempts.
 const PAUSE_NS: u64 = 400_000_000;
 /// The maximum response size.
-const MAX_ANSWER: u64 = 8 << 20;
+const MAX_RESPONSE_BYTES: u64 = 8 << 20;
 
 /// An API client.
 pub(super) struct Requester {
@@ -25,26 +25,26 @@ pub(super) struct Requester {
     host: Host,
     client: Client,
     /// The client's RNG.
-    pub draws: Draws,
+    pub rng: SeededRng,
 }
 
 /// A permanent rejection.
 #[derive(Clone, Debug)]
-pub(super) struct Refused {
+pub(super) struct Rejection {
     /// The status.
     pub status: StatusCode,
     /// The body of the problem document.
     pub detail: String,
 }
 
-impl fmt::Display for Refused {
+impl fmt::Display for Rejection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.status, self.detail)
     }
 }
 
 impl Requester {
-    pub(super) fn new(stage: &Stage, host: &Host, draws: Draws) -> Self {
+    pub(super) fn new(stage: &Stage, host: &Host, rng: SeededRng) -> Self {
         let mut config = ClientConfig::default();
         config.timeouts.total = ATTEMPT;
         config.timeouts.head = ATTEMPT;
@@ -56,7 +56,7 @@ impl Requester {
             stage: stage.clone(),
             host: host.clone(),
             client: client.expect("the settings make a client"),
-            draws,
+            rng,
         }
     }
 
@@ -70,7 +70,7 @@ impl Requester {
         key: Option<&str>,
     ) -> Option<(StatusCode, bool, Bytes)> {
         let nodes = u64::from(self.stage.world.plan().nodes);
-        let node = self.draws.range(0, nodes) as u32;
+        let node = self.rng.range(0, nodes) as u32;
         let url = Url::parse(&format!("http://{}:{CLIENT_PORT}{path}", name(node)));
         let mut request = Request::new(method.clone(), url.expect("a node has a URL"));
         if let Some(key) = key {
@@ -80,7 +80,9 @@ impl Requester {
                 .expect("good headers");
         }
         let request = request.body(body.clone());
-        let choose = |_: &_| BodyPolicy::Collect { max: MAX_ANSWER };
+        let choose = |_: &_| BodyPolicy::Collect {
+            max: MAX_RESPONSE_BYTES,
+        };
         let sent = self.client.send(&request, &choose);
         let response = self.host.timeout(ATTEMPT, sent).await.ok()?.ok()?;
         let was_replayed = response.head.headers.contains_key("idempotent-replayed");
@@ -88,7 +90,7 @@ impl Requester {
     }
 
     async fn pause(&mut self) {
-        let pause = self.draws.range(PAUSE_NS / 8, PAUSE_NS);
+        let pause = self.rng.range(PAUSE_NS / 8, PAUSE_NS);
         self.host.sleep(Duration::from_nanos(pause)).await;
     }
 
@@ -100,10 +102,10 @@ impl Requester {
         path: &str,
         body: Bytes,
         until: Duration,
-    ) -> Option<Result<CheckJob, Refused>> {
+    ) -> Option<Result<CheckJob, Rejection>> {
         while self.stage.world.now() < until {
-            let answer = self.attempt(&Method::POST, path, &body, Some(key)).await;
-            match answer {
+            let response = self.attempt(&Method::POST, path, &body, Some(key)).await;
+            match response {
                 Some((status, was_replayed, body)) if status.is_success() => {
                     if was_replayed {
                         self.stage.world.mark("change-replayed");
@@ -115,7 +117,7 @@ impl Requester {
                 }
                 Some((status, _, body)) if is_definite(status) => {
                     let detail = String::from_utf8_lossy(&body).into_owned();
-                    return Some(Err(Refused { status, detail }));
+                    return Some(Err(Rejection { status, detail }));
                 }
                 _ => self.pause().await,
             }
@@ -127,7 +129,7 @@ impl Requester {
     pub(super) async fn read<T: DeserializeOwned>(
         &mut self,
         path: &str,
-    ) -> Option<Result<T, Refused>> {
+    ) -> Option<Result<T, Rejection>> {
         let (status, _, body) = self
             .attempt(&Method::GET, path, &Bytes::new(), None)
             .await?;
@@ -137,7 +139,7 @@ impl Requester {
             ));
         }
         let detail = String::from_utf8_lossy(&body).into_owned();
-        is_definite(status).then_some(Err(Refused { status, detail }))
+        is_definite(status).then_some(Err(Rejection { status, detail }))
     }
 }
 

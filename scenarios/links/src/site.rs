@@ -1,13 +1,13 @@
 //! The few machines that serve all host names of the web.
 
-use super::{errand::Chosen, stage::Stage};
+use super::{jobs::Chosen, stage::Stage};
 use crate::web::{
     Web,
     serve::{Observed, Server, Speaks},
 };
 use holdfast_host::Host;
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
     link::Disturbance,
 };
@@ -74,15 +74,15 @@ impl Sites {
         let world = &self.stage.world;
         let first = world.plan().nodes;
         for machine in first..first + WEB_MACHINES {
-            let way = chosen.way.as_nanos() as u64;
-            world.links(|links| links.steady(machine, way));
+            let latency = chosen.latency.as_nanos() as u64;
+            world.links(|links| links.steady(machine, latency));
         }
-        for (place, origin) in self.web.origins().iter().enumerate() {
+        for (index, origin) in self.web.origins().iter().enumerate() {
             if !origin.exists() {
                 continue;
             }
             let machine = match origin.listens() {
-                true => first + place as u32 % SERVING,
+                true => first + index as u32 % SERVING,
                 false => first + SERVING,
             };
             let authority = origin.authority();
@@ -135,21 +135,21 @@ impl Sites {
     /// Repeatedly partitions some nodes from part of the web, until the faults end.
     async fn cut_now_and_then(&self, nodes: u32) {
         let world = &self.stage.world;
-        let mut draws = Draws::new(world.plan().seed, Domain::Workload, CUTS);
+        let mut rng = SeededRng::new(world.plan().seed, Domain::Workload, CUTS);
         for number in 0.. {
-            let pause = draws.exponential(CUT_PAUSE_NS);
+            let pause = rng.exponential(CUT_PAUSE_NS);
             world.sleep(Duration::from_nanos(pause)).await;
-            let lasts = Duration::from_nanos(draws.magnitude(50_000_000, LONGEST_CUT_NS));
+            let lasts = Duration::from_nanos(rng.magnitude(50_000_000, LONGEST_CUT_NS));
             let (from, until) = (world.now(), world.now() + lasts);
             if until >= world.horizon() {
                 return;
             }
-            let machine = nodes + draws.range(0, u64::from(SERVING)) as u32;
-            let some: Vec<u32> = match draws.chance(0.5) {
+            let machine = nodes + rng.range(0, u64::from(SERVING)) as u32;
+            let some: Vec<u32> = match rng.chance(0.5) {
                 true => (0..nodes).collect(),
-                false => vec![draws.range(0, u64::from(nodes)) as u32],
+                false => vec![rng.range(0, u64::from(nodes)) as u32],
             };
-            let (from_side, to_side) = match draws.chance(0.5) {
+            let (from_side, to_side) = match rng.chance(0.5) {
                 true => (some, vec![machine]),
                 false => (vec![machine], some),
             };

@@ -13,7 +13,7 @@ use std::{
 };
 
 /// Statements whose rows nearly every command changes: leases, sequences and jobs.
-const TELLING: &[&str] = &[
+const FINGERPRINT_QUERIES: &[&str] = &[
     "SELECT epoch, renewals, holder FROM leases ORDER BY service",
     "SELECT seq, length(name), 0 FROM sqlite_sequence ORDER BY name",
     "SELECT version, total_links * 4294967296 + pages, pending FROM links_jobs ORDER BY number",
@@ -71,7 +71,7 @@ impl Active {
 impl Stage {
     pub(super) fn new(world: World) -> Self {
         Stage {
-            replicas: Replicas::new(&world, TELLING),
+            replicas: Replicas::new(&world, FINGERPRINT_QUERIES),
             world,
             seen: Arc::default(),
         }
@@ -126,7 +126,11 @@ impl Stage {
 
 impl Onlooker for Stage {
     fn leads(&self, _node: u32, _term: Term, was_ordered: bool) {
-        let is_active = self.seen().active.iter().any(|one| one.until.is_none());
+        let is_active = self
+            .seen()
+            .active
+            .iter()
+            .any(|active| active.until.is_none());
         if is_active {
             self.world.mark("leader-changed-during-a-job");
             if was_ordered {

@@ -15,8 +15,8 @@ use holdfast_harness::{
     },
     events::{EventMenu, remove_faults},
     expect::{Checked, require},
+    planted_bugs,
     record::own_bug,
-    zoo,
 };
 use holdfast_host::Host;
 use holdfast_ledger_service::LedgerConfig;
@@ -24,7 +24,7 @@ use holdfast_planted::minority::Mutant;
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_runtime::{BaseConfig, Catalog, Hooks, NodeConfig, ServiceList, catalog};
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
     plan::FaultPlan,
 };
@@ -144,9 +144,9 @@ impl Scenario for FaultyMinority {
 
 /// Returns a seed's mark and its fault. A key rotation has no faulty member.
 fn fault_of(seed: u64) -> (&'static str, Option<Fault>) {
-    let mut draws = Draws::new(seed, Domain::Workload, FAULT);
-    let error = draws.magnitude(HOUR, 50_000 * HOUR).cast_signed();
-    let delta_ns = if draws.chance(0.7) { error } else { -error };
+    let mut rng = SeededRng::new(seed, Domain::Workload, FAULT);
+    let error = rng.magnitude(HOUR, 50_000 * HOUR).cast_signed();
+    let delta_ns = if rng.chance(0.7) { error } else { -error };
     let faults = [
         Fault::Absent,
         Fault::FullDisk,
@@ -185,7 +185,7 @@ impl Process for Member {
         config.raft = BaseConfig::default().raft;
         config.limits.request_memory_bytes = None;
         if let Some(spare) = self.spare.filter(|spare| *spare != node) {
-            cluster::place(config, node, spare);
+            cluster::configure_node(config, node, spare);
         }
 
         let mut ledger = LedgerConfig::default();
@@ -247,21 +247,21 @@ async fn with_fault(
     fault: Fault,
     Member { mutant, spare }: Member,
 ) -> Checked {
-    let mut draws = Draws::new(world.plan().seed, Domain::Workload, CIRCUMSTANCES);
+    let mut rng = SeededRng::new(world.plan().seed, Domain::Workload, CIRCUMSTANCES);
     let members = spare.unwrap_or(world.plan().nodes);
-    let faulty = draws.range(0, members.into()) as u32;
+    let faulty = rng.range(0, members.into()) as u32;
     let minority = Minority::new(world, host, faulty, fault);
 
     let is_recovery = fault_of(world.plan().seed).0 == RECOVERY;
-    if matches!(fault, Fault::Absent | Fault::MissedAddition) && !is_recovery && draws.chance(0.5) {
+    if matches!(fault, Fault::Absent | Fault::MissedAddition) && !is_recovery && rng.chance(0.5) {
         minority.await_first_leader().await;
     } else {
         minority.await_bootstrap().await?;
         // Otherwise every service is first used during the fault.
-        if draws.chance(0.5) || is_recovery {
+        if rng.chance(0.5) || is_recovery {
             workload.use_all_services(faulty).await?;
         }
-        if draws.chance(0.5) {
+        if rng.chance(0.5) {
             minority.lead(faulty).await?;
         }
     }

@@ -61,7 +61,7 @@ impl Message {
     fn all(self, field: u64, messages: impl IntoIterator<Item = Message>) -> Message {
         messages
             .into_iter()
-            .fold(self, |message, one| message.bytes(field, one.0))
+            .fold(self, |message, nested| message.bytes(field, nested.0))
     }
 }
 
@@ -177,11 +177,11 @@ pub(super) fn fault(mark: u32, inputs: &[Tensor], outputs: &[Tensor]) -> Option<
             "expected labels, products and tags, got {outputs:?}"
         ));
     };
-    let wanted = Vec::from_iter(picks.iter().map(|pick| tag(mark, *pick)));
-    if *tags != wanted {
-        return Some(format!("expected the tags {wanted:?}, got {tags:?}"));
+    let expected_tags = Vec::from_iter(picks.iter().map(|pick| tag(mark, *pick)));
+    if *tags != expected_tags {
+        return Some(format!("expected the tags {expected_tags:?}, got {tags:?}"));
     }
-    let alone = Exact::default()
+    let reference = Exact::default()
         .load(&file(mark))
         .expect("the file is a model");
     for (row, x) in x.chunks(FEATURES).enumerate() {
@@ -201,7 +201,7 @@ pub(super) fn fault(mark: u32, inputs: &[Tensor], outputs: &[Tensor]) -> Option<
             return Some(format!("expected product {product}, got {}", ys[row]));
         }
 
-        let own = alone.run(&Vec::from_iter(
+        let own = reference.run(&Vec::from_iter(
             inputs.iter().map(|input| input.slice(row..row + 1)),
         ));
         let expected = &own.expect("the row is valid")[1];

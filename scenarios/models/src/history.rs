@@ -2,10 +2,10 @@
 
 use super::{
     files::{fault, file},
-    people::{MODEL, draw, lock},
+    workload::{MODEL, draw, lock},
 };
 use holdfast_flags::bucket::{Algorithm, bucket};
-use holdfast_harness::person::Person;
+use holdfast_harness::client::TestClient;
 use holdfast_inference::{
     Parameter, Reply,
     rest::{read_examples, read_reply},
@@ -95,7 +95,7 @@ impl Seen {
 impl History {
     /// Checks that a reply reports the version that the request is routed to at its revision, and that this version
     /// computed it.
-    pub fn check(&self, person: &Person, seen: &Seen) -> Option<()> {
+    pub fn check(&self, client: &TestClient, seen: &Seen) -> Option<()> {
         let Seen {
             request,
             version,
@@ -103,16 +103,16 @@ impl History {
             ..
         } = seen;
         let (id, routes) = (&request.id, self.routes.get(revision));
-        person.check(seen.id == *id, "answered-once", || {
+        client.check(seen.id == *id, "answered-once", || {
             format!(
                 "expected the response to request {id}, got that to request {}",
                 seen.id
             )
         })?;
-        person.check(request.is_valid(), "answered-once", || {
+        client.check(request.is_valid(), "answered-once", || {
             format!("expected an error for invalid request {id}, got a prediction")
         })?;
-        let wanted = routes.and_then(|routes| match (&*request.version, routes.canary) {
+        let expected_version = routes.and_then(|routes| match (&*request.version, routes.canary) {
             ("", Some((canary, percent)))
                 if u64::from(bucket(
                     Algorithm::Murmur3,
@@ -121,7 +121,7 @@ impl History {
                     100,
                 )) < percent =>
             {
-                person.world.mark("canary-answered");
+                client.world.mark("canary-answered");
                 Some(canary)
             }
             ("", _) => Some(routes.live),
@@ -131,13 +131,13 @@ impl History {
                 .ok()
                 .filter(|number| routes.versions.contains(number)),
         });
-        person.check(wanted == Some(*version), "routes", || {
-            let expected = wanted.map_or("no version".into(), |number| format!("version {number}"));
+        client.check(expected_version == Some(*version), "routes", || {
+            let expected = expected_version.map_or("no version".into(), |number| format!("version {number}"));
             let unit = &request.unit;
             format!("request {id} for {unit} at revision {revision}: expected {expected}, got version {version} ({routes:?})")
         })?;
         let fault = fault(self.marks[version], &request.inputs, &seen.outputs);
-        person.check(fault.is_none(), "one-version", || {
+        client.check(fault.is_none(), "one-version", || {
             format!(
                 "request {id}, served by version {version}: {}",
                 fault.unwrap_or_default()
@@ -145,13 +145,13 @@ impl History {
         })
     }
 
-    fn check_all(&self, person: &Person) -> Option<()> {
+    fn check_all(&self, client: &TestClient) -> Option<()> {
         // The other replies were checked as soon as their routes were known.
         let mut unchecked = self
             .seen
             .iter()
             .filter(|seen| !self.routes.contains_key(&seen.revision));
-        unchecked.try_for_each(|seen| self.check(person, seen))?;
+        unchecked.try_for_each(|seen| self.check(client, seen))?;
 
         // Only a version that is being deleted may have a missing file.
         for version in &self.routes.last_key_value()?.1.versions {
@@ -160,7 +160,7 @@ impl History {
                 .without_file
                 .iter()
                 .find(|message| message.contains(&hash));
-            person.check(rejection.is_none(), "whole", || {
+            client.check(rejection.is_none(), "whole", || {
                 let error = rejection.map_or("", String::as_str);
                 format!("expected the file of published version {version}, got: {error}")
             })?;
@@ -169,14 +169,14 @@ impl History {
     }
 
     /// Checks that no request is logged twice, and that the logged outputs match those that clients received.
-    fn check_log(&self, person: &Person, log: &Logged) -> Option<()> {
+    fn check_log(&self, client: &TestClient, log: &Logged) -> Option<()> {
         let (mut requests, seen) = (
             BTreeSet::new(),
             BTreeMap::from_iter(self.seen.iter().map(|seen| (&seen.request.id, seen))),
         );
         for entry in &log.items {
             let is_new = requests.insert((&entry.request, entry.shadow_of.is_some()));
-            person.check(is_new, "logged-once", || {
+            client.check(is_new, "logged-once", || {
                 format!(
                     "expected one log entry for request {}, got two",
                     entry.request
@@ -194,7 +194,7 @@ impl History {
             let outputs = Vec::from_iter(outputs.into_iter().map(|(_, tensor)| tensor));
             let problem = match entry.shadow_of {
                 Some(served) => {
-                    person.world.mark("shadow-ran");
+                    client.world.mark("shadow-ran");
                     let expected = (seen.version, self.routes[&seen.revision].shadow);
                     differs(
                         "served and shadow version",
@@ -207,7 +207,7 @@ impl History {
                     .or_else(|| differs("id", &seen.prediction.as_ref(), &Some(&entry.id)))
                     .or_else(|| differs("outputs", &seen.outputs, &outputs)),
             };
-            person.check(problem.is_none(), "logged-once", || {
+            client.check(problem.is_none(), "logged-once", || {
                 format!(
                     "the log entry of request {}: {}",
                     entry.request,
@@ -225,7 +225,7 @@ fn differs<T: PartialEq + Debug>(field: &str, expected: &T, got: &T) -> Option<S
 
 /// Waits until a node serves the latest revision to requests without a minimum revision.
 async fn await_last_revision(
-    person: &mut Person,
+    client: &mut TestClient,
     history: &Mutex<History>,
     node: usize,
 ) -> Option<()> {
@@ -234,30 +234,30 @@ async fn await_last_revision(
         let request = Inference {
             version: String::new(),
             min_revision: 0,
-            ..draw(person, history, "last".to_owned())
+            ..draw(client, history, "last".to_owned())
         };
         if request.is_valid() {
-            let answer = person.insist(Some(node), &request.call()).await?;
-            let seen = Seen::of(request, read_reply(&answer, None).expect("it is a reply"));
-            lock(history).check(person, &seen)?;
+            let response = client.insist(Some(node), &request.call()).await?;
+            let seen = Seen::of(request, read_reply(&response, None).expect("it is a reply"));
+            lock(history).check(client, &seen)?;
             if seen.revision == last {
                 return Some(());
             }
         }
-        person.check(person.is_early(), "liveness", || {
+        client.check(client.is_early(), "liveness", || {
             format!(
                 "expected node-{} to serve revision {last}, got an earlier one",
                 node + 1
             )
         })?;
-        person.pause(500).await;
+        client.pause(500).await;
     }
 }
 
 /// Checks all replies and the log, and that each node reaches the latest revision.
-pub(super) async fn audit(person: &mut Person, history: &Mutex<History>) -> Option<()> {
-    lock(history).check_all(person)?;
-    let log = person
+pub(super) async fn audit(client: &mut TestClient, history: &Mutex<History>) -> Option<()> {
+    lock(history).check_all(client)?;
+    let log = client
         .send(
             None,
             Method::GET,
@@ -266,15 +266,15 @@ pub(super) async fn audit(person: &mut Person, history: &Mutex<History>) -> Opti
         )
         .await?;
     let log: Logged = serde_json::from_slice(&log).expect("it is a log");
-    lock(history).check_log(person, &log)?;
-    let kept = lock(history).routes.last_key_value()?.1.versions.clone();
+    lock(history).check_log(client, &log)?;
+    let retained = lock(history).routes.last_key_value()?.1.versions.clone();
     for entry in log
         .items
         .iter()
-        .filter(|entry| kept.contains(&entry.version))
+        .filter(|entry| retained.contains(&entry.version))
         .step_by(log.items.len() / REPEATED + 1)
     {
-        let answer = person
+        let response = client
             .send(
                 None,
                 Method::GET,
@@ -282,17 +282,17 @@ pub(super) async fn audit(person: &mut Person, history: &Mutex<History>) -> Opti
                 String::new(),
             )
             .await?;
-        let again: Repeated = serde_json::from_slice(&answer).expect("it is a repetition");
-        person.check(again.is_identical, "same-bytes", || {
+        let again: Repeated = serde_json::from_slice(&response).expect("it is a repetition");
+        client.check(again.is_identical, "same-bytes", || {
             format!(
                 "expected a replay of prediction {} to be identical, got {again:?}",
                 entry.id
             )
         })?;
-        person.world.mark("repeated");
+        client.world.mark("repeated");
     }
-    for node in 0..person.clients.len() {
-        await_last_revision(person, history, node).await?;
+    for node in 0..client.clients.len() {
+        await_last_revision(client, history, node).await?;
     }
     Some(())
 }

@@ -3,23 +3,23 @@
 
 mod files;
 mod history;
-mod people;
+mod workload;
 
 use history::{History, Routes};
 use holdfast_harness::{
-    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
-    person::Person, record::own_bug, zoo,
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, client::TestClient, cluster,
+    events::EventMenu, planted_bugs, record::own_bug,
 };
 use holdfast_models::Mutant;
 use holdfast_node::config::EngineConfig;
 use holdfast_onnx::Mutant as Evaluator;
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::full::World;
-use people::{Operator, use_model};
 use std::{
     sync::{Arc, Mutex},
     time::Duration,
 };
+use workload::{Operator, use_model};
 
 /// The scenario.
 pub struct Models;
@@ -173,22 +173,22 @@ pub async fn work(world: World) -> u64 {
     let program = |number| {
         let (own, history) = (world.clone(), history.clone());
         world.client(&format!("program-{number}"), move |host| async move {
-            let mut person = Person::new(own, host, number);
-            use_model(&mut person, &history, number).await;
-            person.requests
+            let mut client = TestClient::new(own, host, number);
+            use_model(&mut client, &history, number).await;
+            client.requests
         })
     };
     let mut clients = Vec::from_iter((1..=PROGRAMS).map(program));
     let (own, shared) = (world.clone(), history.clone());
     clients.push(world.client("operator", move |host| async move {
         let mut operator = Operator {
-            person: Person::new(own, host, 0),
+            client: TestClient::new(own, host, 0),
             history: &shared,
             routes: Routes::default(),
             earlier: Vec::new(),
         };
         operator.run().await;
-        operator.person.requests
+        operator.client.requests
     }));
     let mut requests = 0;
     for client in clients {
@@ -198,9 +198,9 @@ pub async fn work(world: World) -> u64 {
     cluster::settle(&world).await;
     let own = world.clone();
     let checker = world.client("checker", move |host| async move {
-        let mut person = Person::new(own, host, PROGRAMS + 1);
-        history::audit(&mut person, &history).await;
-        person.requests
+        let mut client = TestClient::new(own, host, PROGRAMS + 1);
+        history::audit(&mut client, &history).await;
+        client.requests
     });
     requests + checker.await.unwrap_or(0)
 }

@@ -13,7 +13,7 @@ use holdfast_node::{
 };
 use holdfast_sim::{
     disk::SimDisk,
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
     plan::Action,
 };
@@ -26,9 +26,9 @@ const ATTEMPT: Duration = Duration::from_secs(2);
 /// The maximum number of backups to restore.
 const RESTORED: usize = 5;
 /// The [`Domain::Workload`] RNG stream of the checker.
-const JUDGE: u64 = 1 << 38;
+const CHECKER_STREAM: u64 = 1 << 38;
 /// The [`Domain::Workload`] entity that selects the runs with a ledger.
-const LEDGER: u64 = JUDGE + 2;
+const LEDGER: u64 = CHECKER_STREAM + 2;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
@@ -47,7 +47,7 @@ pub(super) struct Write {
 }
 
 /// A completed backup.
-pub(super) struct Taken {
+pub(super) struct CompletedBackup {
     bytes: Vec<u8>,
     called: Duration,
     /// Whether it was taken from local state, without contacting other members.
@@ -56,10 +56,10 @@ pub(super) struct Taken {
     has_priority: bool,
 }
 
-impl Taken {
+impl CompletedBackup {
     /// Describes a scheduled backup that began after `called`.
-    pub fn scheduled(bytes: Vec<u8>, called: Duration) -> Taken {
-        Taken {
+    pub fn scheduled(bytes: Vec<u8>, called: Duration) -> CompletedBackup {
+        CompletedBackup {
             bytes,
             called,
             is_stale: false,
@@ -71,7 +71,7 @@ impl Taken {
 /// Returns whether the run has a ledger. Runs with an upgrade have none, because old members cannot pause for a backup.
 pub(super) fn has_ledger(world: &World) -> bool {
     let mut events = world.events().into_iter();
-    Draws::new(world.plan().seed, Domain::Workload, LEDGER).chance(0.5)
+    SeededRng::new(world.plan().seed, Domain::Workload, LEDGER).chance(0.5)
         && !events.any(|event| matches!(event.action, Action::Upgrade { .. }))
 }
 
@@ -86,9 +86,9 @@ pub(super) async fn write(world: World, host: Host, writer: u32) -> Vec<Write> {
     let (client, mut writes) = (client(&world, &host), Vec::new());
     let mut steps = world.steps(5..600);
     let kinds = &[Kind::Key, Kind::Row, Kind::Account][..2 + usize::from(has_ledger(&world))];
-    while let Some(mut draws) = steps.next().await {
+    while let Some(mut rng) = steps.next().await {
         let name = format!("{}{:06}", writer + 1, steps.number());
-        let (kind, called) = (*draws.pick(kinds), world.now());
+        let (kind, called) = (*rng.pick(kinds), world.now());
         let is_done = match kind {
             Kind::Key => {
                 let put = client.put(name.as_bytes(), "there", Condition::None);
@@ -126,13 +126,13 @@ fn row(name: &str) -> PutRequest {
 }
 
 /// Takes backups from random nodes until the last fault ends.
-pub(super) async fn take(world: World, host: Host) -> Vec<Taken> {
-    let (mut taken, mut has_failed) = (Vec::new(), false);
+pub(super) async fn take(world: World, host: Host) -> Vec<CompletedBackup> {
+    let (mut completed, mut has_failed) = (Vec::new(), false);
     let mut config = client(&world, &host).config().clone();
     let all = config.endpoints.clone();
     let mut steps = world.steps(200..3_000);
-    while let Some(mut draws) = steps.next().await {
-        config.endpoints = vec![draws.pick(&all).clone()];
+    while let Some(mut rng) = steps.next().await {
+        config.endpoints = vec![rng.pick(&all).clone()];
         let (client, called) = (Client::new(&host, config.clone()), world.now());
         // If a linearizable backup fails, fall back to a stale one.
         for consistency in [Consistency::Linearizable, Consistency::Stale] {
@@ -143,7 +143,7 @@ pub(super) async fn take(world: World, host: Host) -> Vec<Taken> {
             };
             if let Ok(Ok(_)) = client.backup(query, &mut bytes).await {
                 let has_priority = std::mem::take(&mut has_failed);
-                taken.push(Taken {
+                completed.push(CompletedBackup {
                     bytes,
                     called,
                     is_stale,
@@ -158,22 +158,22 @@ pub(super) async fn take(world: World, host: Host) -> Vec<Taken> {
             has_failed = true;
         }
     }
-    taken
+    completed
 }
 
 /// Restores some of the backups on the checker's machine, and compares each with the writes.
-pub(super) async fn judge(
+pub(super) async fn check_backups(
     world: &World,
     host: &Host,
     writes: &[Write],
-    mut taken: Vec<Taken>,
+    mut completed: Vec<CompletedBackup>,
     mutant: Option<Mutant>,
 ) {
-    let mut draws = Draws::new(world.plan().seed, Domain::Workload, JUDGE);
+    let mut rng = SeededRng::new(world.plan().seed, Domain::Workload, CHECKER_STREAM);
     let machine = world.number("judge").expect("this is it");
-    let mut order: Vec<_> = taken
+    let mut order: Vec<_> = completed
         .drain(..)
-        .map(|one| (!one.has_priority, draws.range(0, 1 << 32), one))
+        .map(|backup| (!backup.has_priority, rng.range(0, 1 << 32), backup))
         .collect();
     order.sort_by_key(|(is_later, drawn, _)| (*is_later, *drawn));
     for (number, (.., backup)) in order.into_iter().take(RESTORED).enumerate() {
@@ -189,10 +189,10 @@ pub(super) async fn judge(
             node: config.node.id,
             cluster: None,
             skipped_revisions: 0,
-            birth: draws.range(1, u64::MAX),
+            birth: rng.range(1, u64::MAX),
             mutant,
         };
-        let cut = draws.range(1, 200);
+        let cut = rng.range(1, 200);
         let checked = match restore_through_cuts(
             world,
             host,
@@ -204,15 +204,15 @@ pub(super) async fn judge(
         .await
         {
             Ok(()) => check(world, host, config, &backup, writes).await,
-            Err(why) => Err(why),
+            Err(reason) => Err(reason),
         };
         match checked {
             Ok(()) => world.mark("backup-restored"),
-            Err(why) => {
+            Err(reason) => {
                 return world.fail(
                     "recall",
                     format!(
-                        "after a restore and a power cut, the backup requested at {:?}: {why}",
+                        "after a restore and a power cut, the backup requested at {:?}: {reason}",
                         backup.called
                     ),
                     None,
@@ -227,7 +227,7 @@ async fn restore_through_cuts(
     world: &World,
     host: &Host,
     machine: u32,
-    backup: &Taken,
+    backup: &CompletedBackup,
     (config, target): (&EngineConfig, &Target),
     cut: u64,
 ) -> Result<(), String> {
@@ -243,7 +243,7 @@ async fn restore_through_cuts(
         attempt(disk).err()?;
         Some(disk.list(&target.folder).unwrap_or_default())
     });
-    let has = |wanted: &str| names.iter().flatten().any(|name| name == wanted);
+    let has = |expected: &str| names.iter().flatten().any(|name| name == expected);
     if names.is_none() || has("identity") {
         return Ok(());
     }
@@ -260,7 +260,7 @@ async fn check(
     world: &World,
     host: &Host,
     config: EngineConfig,
-    backup: &Taken,
+    backup: &CompletedBackup,
     writes: &[Write],
 ) -> Result<(), String> {
     let client = Client::new(

@@ -13,8 +13,8 @@ use holdfast_harness::{
     Switch::OfScenario,
     cluster::{self, KeyRotation, NEW_KEY, OLD_KEY, PEER_PORT, endpoints, name},
     events::EventMenu,
+    planted_bugs,
     record::own_bug,
-    zoo,
 };
 use holdfast_host::Host;
 use holdfast_http::tls::Mutual;
@@ -169,12 +169,12 @@ async fn simulate(world: World, run: Run) -> u64 {
     for writer in writers {
         writes.extend(writer.await.unwrap_or_default());
     }
-    let (mut taken, outside) = (operator.await.unwrap_or_default(), world.clone());
+    let (mut completed, outside) = (operator.await.unwrap_or_default(), world.clone());
     cluster::settle(&world).await;
-    let judge = world.client("judge", move |host| async move {
+    let checker = world.client("judge", move |host| async move {
         let settled = outside.now() + TIMEOUT;
         match schedule::check(&outside).await {
-            Ok(newest) => taken.extend(newest),
+            Ok(newest) => completed.extend(newest),
             Err(violation) => outside.report(violation),
         }
         outside.sleep_until(settled).await;
@@ -182,11 +182,11 @@ async fn simulate(world: World, run: Run) -> u64 {
             check_history(&outside, &host, node).await;
             check_port(&outside, &host, node).await;
         }
-        backups::judge(&outside, &host, &writes, taken, mutant).await;
+        backups::check_backups(&outside, &host, &writes, completed, mutant).await;
         check_hung_leader(&outside, &host).await;
         writes.len() as u64
     });
-    judge.await.unwrap_or(0)
+    checker.await.unwrap_or(0)
 }
 
 async fn check_history(world: &World, host: &Host, node: u32) {
@@ -198,7 +198,7 @@ async fn check_history(world: &World, host: &Host, node: u32) {
         Err(error) => Err(error),
     };
     let page = match page {
-        Ok(answer) => String::from_utf8_lossy(&answer.body).into_owned(),
+        Ok(response) => String::from_utf8_lossy(&response.body).into_owned(),
         Err(error) => return world.fail("liveness", error.to_string(), Some(node)),
     };
     let metric = |name: &str| {
@@ -210,11 +210,11 @@ async fn check_history(world: &World, host: &Host, node: u32) {
     if metric("holdfast_kv_compact_revision") > 1 {
         world.mark("history-compacted");
     }
-    let kept = metric("holdfast_kv_history_versions");
-    if kept > HISTORY_VERSIONS {
+    let retained = metric("holdfast_kv_history_versions");
+    if retained > HISTORY_VERSIONS {
         world.fail(
             "storage",
-            format!("{kept} old versions are still retained"),
+            format!("{retained} old versions are still retained"),
             Some(node),
         );
     }
@@ -226,18 +226,18 @@ async fn check_port(world: &World, host: &Host, node: u32) {
         let mutual = Mutual::from_secrets(host, key).expect("it is long enough");
         PeerNetwork::new(host, mutual, PlainPeers::Refused).host()
     };
-    for (caller, who, is_member) in [
+    for (caller, label, is_member) in [
         (with(NEW_KEY), "the new key", true),
         (with(OLD_KEY), "the old key", false),
         (host.clone(), "no key", false),
     ] {
-        let met = host
+        let handshake = host
             .timeout(TIMEOUT, meet(&caller, 99, u64::from(node) + 1, &address))
             .await;
-        if matches!(met, Ok(Ok(_))) != is_member {
+        if matches!(handshake, Ok(Ok(_))) != is_member {
             world.fail(
                 "refusal",
-                format!("a caller with {who} got {met:?}"),
+                format!("a caller with {label} got {handshake:?}"),
                 Some(node),
             );
         }

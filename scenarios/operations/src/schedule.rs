@@ -1,12 +1,12 @@
 //! Scheduled backups, which the first node takes in some runs.
 
-use super::backups::Taken;
+use super::backups::CompletedBackup;
 use holdfast_cluster::backup::BackupName;
 use holdfast_harness::expect::{Checked, expect_equal, require};
 use holdfast_host::{Disk, write_durably};
 use holdfast_runtime::BaseConfig;
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
 };
 use std::{collections::BTreeSet, path::Path, time::Duration};
@@ -42,7 +42,7 @@ fn obsolete(history: u64) -> [String; 3] {
 }
 
 fn is_enabled(world: &World) -> bool {
-    Draws::new(world.plan().seed, Domain::Workload, ENTITY).chance(0.35)
+    SeededRng::new(world.plan().seed, Domain::Workload, ENTITY).chance(0.35)
 }
 
 pub(super) fn configure(world: &World, node: u32, config: &mut BaseConfig) {
@@ -78,7 +78,7 @@ async fn await_history(world: &World) -> Checked<u64> {
 }
 
 /// Watches the node replace its backups after the faults. Returns the newest, which must have every write.
-pub(super) async fn check(world: &World) -> Checked<Option<Taken>> {
+pub(super) async fn check(world: &World) -> Checked<Option<CompletedBackup>> {
     if !is_enabled(world) {
         return Ok(None);
     }
@@ -129,5 +129,5 @@ pub(super) async fn check(world: &World) -> Checked<Option<Taken>> {
     world.mark("backups-rotated");
     let bytes = world.disk(NODE, |disk| disk.contents(&directory.join(last)));
     let bytes = bytes.expect("the file has just been listed");
-    Ok(Some(Taken::scheduled(bytes, began)))
+    Ok(Some(CompletedBackup::scheduled(bytes, began)))
 }

@@ -20,8 +20,8 @@ pub(super) fn expect_fields(
         }),
         (Value::Array(all), Value::Array(others)) if all.len() == others.len() => {
             let mut pairs = all.iter().zip(others).enumerate();
-            pairs.try_for_each(|(index, (one, other))| {
-                expect_fields(property, &format!("{subject}[{index}]"), one, other)
+            pairs.try_for_each(|(index, (left, other))| {
+                expect_fields(property, &format!("{subject}[{index}]"), left, other)
             })
         }
         _ if expected == actual => Ok(()),

@@ -22,7 +22,7 @@ mod workload;
 use api::{Api, LIMITED_USER};
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
-    record::own_bug, zoo,
+    planted_bugs, record::own_bug,
 };
 use holdfast_node::config::{AuthKey, AuthMode, EngineConfig};
 use holdfast_payouts::{CheckMutant, Mutant};

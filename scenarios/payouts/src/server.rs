@@ -6,7 +6,7 @@ use data_encoding::BASE64;
 use holdfast_host::BoxFuture;
 use holdfast_node::http::{Handler, HttpLimits, ReplyBody, Server};
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
 };
 use http::{Request, Response, StatusCode, request::Parts};
@@ -29,7 +29,7 @@ pub(super) const PASSWORD: &str = "pass:word";
 const FAILURES: u64 = 1 << 50;
 
 pub(super) struct State {
-    draws: Draws,
+    rng: SeededRng,
     pub is_outbox_down: bool,
     /// The method and the path of each request.
     pub requests: Vec<String>,
@@ -53,10 +53,10 @@ pub(super) struct BankServer {
 impl BankServer {
     /// Serves until the simulation ends.
     pub fn start(world: &World) -> BankServer {
-        let mut draws = Draws::new(world.plan().seed, Domain::Workload, FAILURES);
+        let mut rng = SeededRng::new(world.plan().seed, Domain::Workload, FAILURES);
         let state = State {
-            dav: WebDav::new(*draws.pick(&MISSING_SOURCE)),
-            draws,
+            dav: WebDav::new(*rng.pick(&MISSING_SOURCE)),
+            rng,
             is_outbox_down: false,
             requests: Vec::new(),
             failing: None,
@@ -91,7 +91,7 @@ impl BankServer {
     }
 
     fn fails(&self, chance: f64) -> bool {
-        self.world.now() < self.world.horizon() && self.lock().draws.chance(chance)
+        self.world.now() < self.world.horizon() && self.lock().rng.chance(chance)
     }
 
     fn respond(&self, head: &Parts, body: Bytes) -> Reply {
@@ -99,7 +99,11 @@ impl BankServer {
         let is_outbox = head.uri.path().starts_with("/out/");
         let is_down = is_outbox && self.lock().is_outbox_down;
         let request = format!("{} {}", head.method, head.uri.path());
-        let is_failing = self.lock().failing.iter().any(|it| request.starts_with(it));
+        let is_failing = self
+            .lock()
+            .failing
+            .iter()
+            .any(|prefix| request.starts_with(prefix));
         self.lock().requests.push(request);
         if is_down || is_failing || self.fails(0.01) {
             return unavailable;
@@ -138,7 +142,7 @@ impl BankServer {
             let mut state = self.lock();
             let (status, _) = state.dav.execute(head, body.slice(..body.len() / 2));
             let statuses = [status, StatusCode::INSUFFICIENT_STORAGE];
-            return (*state.draws.pick(&statuses), Bytes::new());
+            return (*state.rng.pick(&statuses), Bytes::new());
         }
         self.lock().dav.execute(head, body)
     }

@@ -46,7 +46,9 @@ pub(super) fn check_payout(reply: &Value) -> Checked {
 
     let attempts = items(&reply["attempts"]);
     expect_values(&output, attempts, &["end_to_end", "status", "file"])?;
-    let needs_approval = attempts.iter().any(|it| it["approvals_missing"] != 0);
+    let needs_approval = attempts
+        .iter()
+        .any(|attempt| attempt["approvals_missing"] != 0);
     expect_words(&output, "approvals missing", needs_approval)
 }
 
@@ -74,7 +76,7 @@ pub(super) fn check_import(reply: &Value) -> Checked {
     expect_words(&output, "give the rows new ids", reply["known_by_id"] != 0)
 }
 
-pub(super) fn check_answer(reply: &Value) -> Checked {
+pub(super) fn check_bank_response(reply: &Value) -> Checked {
     let output = parse::<Answer>(reply)?.text();
     expect_words(&output, "skipped: ", !items(&reply["faults"]).is_empty())?;
     expect_words(&output, "list the unmatched", reply["unmatched"] != 0)

@@ -107,7 +107,10 @@ impl WebDav {
         if !self.has_parent(target.path()) {
             return StatusCode::CONFLICT;
         }
-        let is_protected = head.headers.get("overwrite").is_some_and(|it| it == "F");
+        let is_protected = head
+            .headers
+            .get("overwrite")
+            .is_some_and(|value| value == "F");
         if is_protected && self.files.contains_key(target.path()) {
             return StatusCode::PRECONDITION_FAILED;
         }

@@ -20,12 +20,12 @@ use holdfast_search::{
 };
 use holdfast_sim::{
     disk::SimDisk,
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     plan::{DiskProfile, FaultPlan},
     steps::Steps,
     trace::content_hash,
 };
-use holdfast_worker::machine::{Machine, Stop, Workload, abbreviate, held_bytes, mismatch};
+use holdfast_worker::machine::{Machine, Stop, Workload, abbreviate, mismatch, snapshot_bytes};
 use std::path::Path;
 
 pub(super) const MARKS: &[&str] = &[
@@ -43,7 +43,7 @@ pub(super) const MARKS: &[&str] = &[
 ];
 
 const STEP_NS: u64 = 100_000_000;
-const FOLDER: &str = "indexes";
+const DIRECTORY: &str = "indexes";
 const NOW: UnixTime = UnixTime::from_nanos(0);
 /// Longer than any run, in milliseconds.
 const FOR_EVER: i64 = 1 << 40;
@@ -55,7 +55,7 @@ pub(super) fn run(run: &Run) -> Outcome {
     let began = cpu_ns();
     let plan = run.source.steps_plan(NAME);
     let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
-    let mut world = World::new(&plan, mutant, run.timeline.then_some(FOLDER));
+    let mut world = World::new(&plan, mutant, run.timeline.then_some(DIRECTORY));
     let count = world.machine.draws.magnitude(80, 400) as u32;
 
     let history = format!("{}ms", world.history_ns / 1_000_000);
@@ -92,7 +92,7 @@ struct World {
     ids: u64,
     /// The open readers. Each keeps its slot, so that removing a step does not affect the others.
     readers: [Option<Reader>; 5],
-    is_damaged: bool,
+    is_corrupt: bool,
     /// Whether the index has the fields of [`extension`].
     is_extended: bool,
 }
@@ -148,13 +148,13 @@ impl Workload for World {
 
     /// Replaces the disk once the process has reported a file that was corrupted on purpose.
     fn handle_failure(&mut self, error: &str) -> bool {
-        if !self.is_damaged || !error.contains("is corrupt") {
+        if !self.is_corrupt || !error.contains("is corrupt") {
             return false;
         }
         self.machine.note("damage-found");
         self.machine.log.call(|| "replace the disk".to_owned());
         self.machine.disk = SimDisk::new(self.machine.draws.bits(), 0, &self.profile);
-        self.is_damaged = false;
+        self.is_corrupt = false;
         self.persisted = 0;
         true
     }
@@ -162,8 +162,8 @@ impl Workload for World {
 
 impl World {
     fn new(plan: &FaultPlan, mutant: Option<Mutant>, lane: Option<&str>) -> World {
-        let mut draws = Draws::new(plan.seed, Domain::Workload, 0);
-        let mut sometimes = |rate| if draws.chance(0.4) { rate } else { 0.0 };
+        let mut rng = SeededRng::new(plan.seed, Domain::Workload, 0);
+        let mut sometimes = |rate| if rng.chance(0.4) { rate } else { 0.0 };
         let profile = DiskProfile {
             short_io: sometimes(0.05),
             write_back: sometimes(0.2),
@@ -171,14 +171,14 @@ impl World {
             ..DiskProfile::default()
         };
         let [cache_bytes, buffer_bytes, small_bytes] =
-            [1 << 22, 1 << 18, 1 << 14].map(|most| draws.magnitude(256, most) as usize);
+            [1 << 22, 1 << 18, 1 << 14].map(|max| rng.magnitude(256, max) as usize);
         let mut store = StoreOptions {
             cache_bytes,
             buffer_bytes,
             small_bytes,
-            fan: draws.range(2, 5) as usize,
+            fan: rng.range(2, 5) as usize,
             mutant,
-            ..StoreOptions::new(FOLDER.into(), 7)
+            ..StoreOptions::new(DIRECTORY.into(), 7)
         };
         if plan.tight {
             store.buffer_bytes = 256;
@@ -190,12 +190,12 @@ impl World {
             persisted: 0,
             history: History::default(),
             replaced: Vec::new(),
-            history_ns: STEP_NS * draws.pick(&[0, 10, 10, 40, 1000]),
-            ids: draws.magnitude(10, 1500),
+            history_ns: STEP_NS * rng.pick(&[0, 10, 10, 40, 1000]),
+            ids: rng.magnitude(10, 1500),
             readers: Default::default(),
-            is_damaged: false,
+            is_corrupt: false,
             is_extended: false,
-            machine: Machine::new(plan.chance(), draws, &profile, MARKS, lane),
+            machine: Machine::new(plan.chance(), rng, &profile, MARKS, lane),
             profile,
         }
     }
@@ -275,13 +275,13 @@ impl World {
     }
 
     fn write(&mut self) -> (Write, Option<Effect>) {
-        let draws = &mut self.machine.draws;
+        let rng = &mut self.machine.draws;
         let (id, note) = (
-            format!("n{}", draws.range(0, self.ids)),
-            Note::draw(draws, self.is_extended),
+            format!("n{}", rng.range(0, self.ids)),
+            Note::draw(rng, self.is_extended),
         );
         let resize = Action::Update(serde_json::json!({"size": note.size}).to_string(), None);
-        let (action, effect, new) = match (draws.range(0, 20), self.history.get(&id).cloned()) {
+        let (action, effect, new) = match (rng.range(0, 20), self.history.get(&id).cloned()) {
             (0, _) => (
                 Action::Put(r#"{"text":"sea","remark":7,"size":"many"}"#.into()),
                 None,
@@ -345,7 +345,7 @@ impl World {
         let mut other = Indexes::open(
             &mut disk,
             IndexesOptions {
-                store: StoreOptions::new(FOLDER.into(), 7),
+                store: StoreOptions::new(DIRECTORY.into(), 7),
                 mends: false,
             },
         )?;
@@ -365,12 +365,17 @@ impl World {
             let message = format!("the content hash of a replica with the same log: {difference}");
             return Err(Stop::Broken("convergence", message));
         }
-        let sent = held_bytes(&other.hold(&mut disk, NOW, Path::new(""))?, &mut disk)?;
-        write_durably(&mut self.machine.disk, Path::new(FOLDER), "received", &sent)?;
+        let sent = snapshot_bytes(&other.hold(&mut disk, NOW, Path::new(""))?, &mut disk)?;
+        write_durably(
+            &mut self.machine.disk,
+            Path::new(DIRECTORY),
+            "received",
+            &sent,
+        )?;
         process.indexes.replace(
             &mut self.machine.disk,
             NOW,
-            &Path::new(FOLDER).join("received"),
+            &Path::new(DIRECTORY).join("received"),
         )?;
         self.persisted = other.applied();
         self.machine.note("copied");
@@ -380,36 +385,41 @@ impl World {
     /// Flips a bit in a file. Afterwards, every query must return a correct result or report the corruption.
     fn spoil(&mut self) -> Result<(), Stop> {
         let Machine {
-            disk, draws, log, ..
+            disk,
+            draws: rng,
+            log,
+            ..
         } = &mut self.machine;
         let names: Vec<String> = disk
-            .list(Path::new(FOLDER))?
+            .list(Path::new(DIRECTORY))?
             .into_iter()
             .filter(|name| name.starts_with("segment-"))
             .collect();
         if !names.is_empty() {
-            let path = Path::new(FOLDER).join(draws.pick(&names));
+            let path = Path::new(DIRECTORY).join(rng.pick(&names));
             let length = read_file(disk, &path, u64::MAX)?.len() as u64;
-            self.is_damaged = true;
+            self.is_corrupt = true;
             log.call(|| format!("flip a bit in {}", path.display()));
-            disk.rot(&path, draws.range(8, length), 1 << draws.range(0, 8))?;
+            disk.rot(&path, rng.range(8, length), 1 << rng.range(0, 8))?;
         }
         Ok(())
     }
 
     fn new_reader(&mut self, indexes: &mut Indexes) -> Result<Reader, Stop> {
-        let Machine { draws, log, .. } = &mut self.machine;
+        let Machine {
+            draws: rng, log, ..
+        } = &mut self.machine;
         let newest = self.history.newest();
-        let query = if self.is_extended && draws.chance(0.25) {
-            Query::draw_extended(draws)
+        let query = if self.is_extended && rng.chance(0.25) {
+            Query::draw_extended(rng)
         } else {
-            Query::draw(draws, 3, 2)
+            Query::draw(rng, 3, 2)
         };
-        let mut reader = Reader::new(Pages::new(query, draws.pick::<&str>(&ORDERS)));
+        let mut reader = Reader::new(Pages::new(query, rng.pick::<&str>(&ORDERS)));
         reader.pages.version = newest;
 
-        match draws.range(0, 4) {
-            0 => reader.pages.version = newest.saturating_sub(draws.magnitude(1, newest + 2)),
+        match rng.range(0, 4) {
+            0 => reader.pages.version = newest.saturating_sub(rng.magnitude(1, newest + 2)),
             1 => {
                 log.call(|| format!("pin version {newest}"));
                 self.append(&Command::Pin(INDEX.into(), FOR_EVER), Vec::new());
@@ -422,10 +432,10 @@ impl World {
 
     /// Fetches the next page for a new or an existing reader.
     fn read(&mut self, indexes: &mut Indexes) -> Result<(), Stop> {
-        let draws = &mut self.machine.draws;
-        let slot = draws.range(0, self.readers.len() as u64) as usize;
-        let keeps_view = draws.chance(0.3);
-        let continues = draws.chance(0.75);
+        let rng = &mut self.machine.draws;
+        let slot = rng.range(0, self.readers.len() as u64) as usize;
+        let keeps_view = rng.chance(0.3);
+        let continues = rng.chance(0.75);
         let mut reader = match self.readers[slot].take() {
             Some(reader) => reader,
             None => self.new_reader(indexes)?,

@@ -21,7 +21,7 @@ use holdfast_search::{
     api::{Create, CreateRequest, Find, FindRequest, Put, Writes, WritesRequest},
     fulltext::Mutant,
 };
-use holdfast_sim::{draw::Draws, full::World};
+use holdfast_sim::{draw::SeededRng, full::World};
 use http::Method;
 use serde_json::{Value, json, value::RawValue};
 use std::{
@@ -250,18 +250,18 @@ impl Searcher {
         self.check_analysis().await;
 
         let mut steps = self.world.steps(5..500);
-        while let Some(mut draws) = steps.next().await {
-            let next = draws.range(0, 100);
-            self.write(&mut draws).await;
+        while let Some(mut rng) = steps.next().await {
+            let next = rng.range(0, 100);
+            self.write(&mut rng).await;
             let checked = match next {
-                0..45 => self.search(&mut draws).await,
-                45..65 if self.is_extended => self.search_extended(&mut draws).await,
+                0..45 => self.search(&mut rng).await,
+                45..65 if self.is_extended => self.search_extended(&mut rng).await,
                 45..65 => {
-                    self.extend(&mut draws).await;
+                    self.extend(&mut rng).await;
                     continue;
                 }
                 65..68 => {
-                    self.delete_by_query(&mut draws).await;
+                    self.delete_by_query(&mut rng).await;
                     continue;
                 }
                 _ => Ok(()),
@@ -283,11 +283,9 @@ impl Searcher {
         }
     }
 
-    async fn write(&mut self, draws: &mut Draws) {
-        let id = format!("n{}", draws.range(0, IDS));
-        let note = draws
-            .chance(0.75)
-            .then(|| Note::draw(draws, self.is_extended));
+    async fn write(&mut self, rng: &mut SeededRng) {
+        let id = format!("n{}", rng.range(0, IDS));
+        let note = rng.chance(0.75).then(|| Note::draw(rng, self.is_extended));
         let put = note.iter().map(|note| Put {
             id: id.clone(),
             document: RawValue::from_string(note.json()).expect("it is JSON"),
@@ -298,7 +296,7 @@ impl Searcher {
             delete: note.is_none().then(|| id.clone()).into_iter().collect(),
         };
 
-        let reply = match draws.pick(&self.clients).ask::<Writes>(&request).await {
+        let reply = match rng.pick(&self.clients).ask::<Writes>(&request).await {
             Ok(reply) => reply,
             Err(error) if error.is_definite() => return,
             Err(_) => return self.seen.unknown.push((id, note)),
@@ -314,9 +312,9 @@ impl Searcher {
     }
 
     /// Adds the fields of [`extension`], which fails until all nodes are upgraded.
-    async fn extend(&mut self, draws: &mut Draws) {
+    async fn extend(&mut self, rng: &mut SeededRng) {
         let response = elastic(
-            draws.pick(&self.clients),
+            rng.pick(&self.clients),
             Method::PUT,
             "_mapping",
             &extension(),
@@ -325,17 +323,14 @@ impl Searcher {
         self.is_extended = matches!(response, Some((200, _)));
     }
 
-    async fn delete_by_query(&mut self, draws: &mut Draws) {
-        let from = draws.range(0, 20);
-        let query = if self.is_extended && draws.chance(0.5) {
+    async fn delete_by_query(&mut self, rng: &mut SeededRng) {
+        let from = rng.range(0, 20);
+        let query = if self.is_extended && rng.chance(0.5) {
             Query::Parts("red", from)
         } else {
             Query::Sizes(from, from + 3)
         };
-        let (client, before) = (
-            draws.pick(&self.clients),
-            self.newest.load(Ordering::Relaxed),
-        );
+        let (client, before) = (rng.pick(&self.clients), self.newest.load(Ordering::Relaxed));
         let body = json!({"query": query.json()});
         let after = match elastic(
             client,
@@ -357,21 +352,21 @@ impl Searcher {
         });
     }
 
-    async fn search_extended(&mut self, draws: &mut Draws) -> Result<(), Broken> {
-        let mut pages = Pages::new(Query::draw_extended(draws), "_score");
+    async fn search_extended(&mut self, rng: &mut SeededRng) -> Result<(), Broken> {
+        let mut pages = Pages::new(Query::draw_extended(rng), "_score");
         pages.version = self.newest.load(Ordering::Relaxed);
         let body = json!({"query": pages.query.json(), "size": IDS, "aggs": {"tags": {"terms": {"field": "tag"}}}});
-        let response =
-            match elastic(draws.pick(&self.clients), Method::POST, "_search", &body).await {
-                Some((200, response)) => response,
-                Some((400 | 404, error)) => {
-                    return Err((
-                        "refusal",
-                        format!("expected hits for {}, got: {error}", pages.query),
-                    ));
-                }
-                _ => return Ok(()),
-            };
+        let response = match elastic(rng.pick(&self.clients), Method::POST, "_search", &body).await
+        {
+            Some((200, response)) => response,
+            Some((400 | 404, error)) => {
+                return Err((
+                    "refusal",
+                    format!("expected hits for {}, got: {error}", pages.query),
+                ));
+            }
+            _ => return Ok(()),
+        };
 
         let items = |pointer| {
             response
@@ -402,13 +397,12 @@ impl Searcher {
     }
 
     /// Fetches all pages of a random query.
-    async fn search(&mut self, draws: &mut Draws) -> Result<(), Broken> {
+    async fn search(&mut self, rng: &mut SeededRng) -> Result<(), Broken> {
         let observed = self.newest.load(Ordering::Relaxed);
-        let mut pages = Pages::new(Query::draw(draws, 2, 2), draws.pick::<&str>(&ORDERS));
-        let mut request = request(&pages, draws.range(3, 15));
+        let mut pages = Pages::new(Query::draw(rng, 2, 2), rng.pick::<&str>(&ORDERS));
+        let mut request = request(&pages, rng.range(3, 15));
         while !pages.is_whole {
-            if let Err(error) = turn_page(draws.pick(&self.clients), &mut request, &mut pages).await
-            {
+            if let Err(error) = turn_page(rng.pick(&self.clients), &mut request, &mut pages).await {
                 let kind = error.problem_kind();
                 if kind.is_some_and(|kind| kind.status().is_client_error()) {
                     return Err((
@@ -423,7 +417,7 @@ impl Searcher {
             self.newest.fetch_max(pages.version, Ordering::Relaxed);
             self.seen.results.push(pages.clone());
             self.world
-                .sleep(Duration::from_millis(draws.range(0, 200)))
+                .sleep(Duration::from_millis(rng.range(0, 200)))
                 .await;
         }
         self.world.mark("paged-to-the-end");
@@ -493,12 +487,11 @@ async fn check(world: &World, host: &Host, mut seen: Seen, newest: u64) -> Resul
             History(changes).check(&pages).is_ok()
         };
         // A deletion by query may only delete a document that matches at that moment.
-        let deletions = seen
-            .deletions
-            .iter()
-            .filter(|one| one.before < version && one.after.is_none_or(|after| version <= after));
-        let mut matching =
-            deletions.flat_map(|one| history.survivors(&one.query, version - 1, version - 1));
+        let deletions = seen.deletions.iter().filter(|deletion| {
+            deletion.before < version && deletion.after.is_none_or(|after| version <= after)
+        });
+        let mut matching = deletions
+            .flat_map(|deletion| history.survivors(&deletion.query, version - 1, version - 1));
         let deleted = matching
             .find(|id| explains(&((*id).to_owned(), None)))
             .map(str::to_owned);
@@ -507,14 +500,14 @@ async fn check(world: &World, host: &Host, mut seen: Seen, newest: u64) -> Resul
             world.mark("deleted-by-query");
             continue;
         }
-        let Some(place) = seen.unknown.iter().position(explains) else {
+        let Some(index) = seen.unknown.iter().position(explains) else {
             let ids = Vec::from_iter(seen.unknown.iter().map(|(id, _)| id));
             let message = format!(
                 "expected version {version} to result from a write to one of {ids:?}, got {pages}"
             );
             return Err(("never-put", message));
         };
-        history.0.push(seen.unknown.remove(place));
+        history.0.push(seen.unknown.remove(index));
         world.mark("unanswered-write-found");
     }
 

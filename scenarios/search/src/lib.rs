@@ -9,7 +9,9 @@ pub mod full;
 mod model;
 mod reader;
 
-use holdfast_harness::{FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, zoo};
+use holdfast_harness::{
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, planted_bugs,
+};
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_runtime::{Catalog, catalog};
 use holdfast_search::fulltext::Mutant;

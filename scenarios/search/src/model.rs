@@ -1,6 +1,6 @@
 //! The reference model: documents, queries, and results computed by a scan. It shares no code with the index.
 
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use holdfast_worker::machine::{abbreviate, mismatch};
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, fmt};
@@ -27,16 +27,12 @@ pub(super) fn extension() -> Value {
 }
 
 /// Draws a vector. Many are equally far apart, and those with a large coordinate lose the small ones when quantized.
-fn place(draws: &mut Draws) -> [u64; 3] {
-    [
-        500 * draws.range(0, 3),
-        draws.range(0, 4),
-        draws.range(0, 4),
-    ]
+fn random_vector(rng: &mut SeededRng) -> [u64; 3] {
+    [500 * rng.range(0, 3), rng.range(0, 4), rng.range(0, 4)]
 }
 
-fn word(draws: &mut Draws) -> &'static str {
-    WORDS[(draws.unit().powi(2) * WORDS.len() as f64) as usize]
+fn word(rng: &mut SeededRng) -> &'static str {
+    WORDS[(rng.unit().powi(2) * WORDS.len() as f64) as usize]
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -47,29 +43,25 @@ pub(super) struct Note {
     pub size: Option<u64>,
     /// Nested objects, each with a tag and a size.
     parts: Vec<(&'static str, u64)>,
-    place: Option<[u64; 3]>,
+    vector: Option<[u64; 3]>,
 }
 
 impl Note {
     /// Generates a note. It has the fields of [`extension`] only if `is_extended`.
-    pub fn draw(draws: &mut Draws, is_extended: bool) -> Note {
-        let counts = [
-            draws.range(1, 3),
-            draws.range(0, 2),
-            draws.chance(0.03).into(),
-        ];
+    pub fn draw(rng: &mut SeededRng, is_extended: bool) -> Note {
+        let counts = [rng.range(1, 3), rng.range(0, 2), rng.chance(0.03).into()];
         Note {
             texts: counts.map(|count| {
                 (0..count)
-                    .map(|_| (0..draws.magnitude(1, 20)).map(|_| word(draws)).collect())
+                    .map(|_| (0..rng.magnitude(1, 20)).map(|_| word(rng)).collect())
                     .collect()
             }),
-            tag: draws.chance(0.8).then(|| *draws.pick(&TAGS)),
-            size: draws.chance(0.8).then(|| draws.range(0, 20)),
-            parts: (0..if is_extended { draws.range(0, 4) } else { 0 })
-                .map(|_| (*draws.pick(&TAGS), draws.range(0, 20)))
+            tag: rng.chance(0.8).then(|| *rng.pick(&TAGS)),
+            size: rng.chance(0.8).then(|| rng.range(0, 20)),
+            parts: (0..if is_extended { rng.range(0, 4) } else { 0 })
+                .map(|_| (*rng.pick(&TAGS), rng.range(0, 20)))
                 .collect(),
-            place: (is_extended && draws.chance(0.8)).then(|| place(draws)),
+            vector: (is_extended && rng.chance(0.8)).then(|| random_vector(rng)),
         }
     }
 
@@ -85,8 +77,8 @@ impl Note {
                 .map(|(tag, size)| json!({"tag": tag, "size": size}))
                 .collect();
         }
-        if let Some(place) = self.place {
-            note["place"] = json!(place);
+        if let Some(vector) = self.vector {
+            note["place"] = json!(vector);
         }
         note.to_string()
     }
@@ -114,44 +106,44 @@ pub(super) enum Query {
 
 impl Query {
     /// Generates a random query on the first `fields` fields.
-    pub fn draw(draws: &mut Draws, fields: u64, depth: u32) -> Query {
-        let field = if draws.chance(0.7) {
+    pub fn draw(rng: &mut SeededRng, fields: u64, depth: u32) -> Query {
+        let field = if rng.chance(0.7) {
             0
         } else {
-            draws.range(0, fields) as usize
+            rng.range(0, fields) as usize
         };
-        match draws.range(0, 16 + 8 * u64::from(depth)) {
-            0..9 => Query::Words(field, vec![word(draws)]),
-            9..12 => Query::Words(field, (0..draws.range(2, 4)).map(|_| word(draws)).collect()),
-            12 => Query::Prefix(draws.pick::<&str>(&["s", "sa", "w", "tö"])),
-            13 => Query::Tag(draws.pick::<&str>(&TAGS)),
-            14 => Query::Sizes(draws.range(0, 15), draws.range(5, 25)),
+        match rng.range(0, 16 + 8 * u64::from(depth)) {
+            0..9 => Query::Words(field, vec![word(rng)]),
+            9..12 => Query::Words(field, (0..rng.range(2, 4)).map(|_| word(rng)).collect()),
+            12 => Query::Prefix(rng.pick::<&str>(&["s", "sa", "w", "tö"])),
+            13 => Query::Tag(rng.pick::<&str>(&TAGS)),
+            14 => Query::Sizes(rng.range(0, 15), rng.range(5, 25)),
             15 => Query::All,
             _ => {
-                let clauses = (0..draws.range(1, 5)).map(|_| {
+                let clauses = (0..rng.range(1, 5)).map(|_| {
                     (
-                        *draws.pick(&["", "", "", "", "+", "-"]),
-                        Query::draw(draws, fields, depth - 1),
+                        *rng.pick(&["", "", "", "", "+", "-"]),
+                        Query::draw(rng, fields, depth - 1),
                     )
                 });
-                Query::Group(clauses.collect(), draws.range(1, 4))
+                Query::Group(clauses.collect(), rng.range(1, 4))
             }
         }
     }
 
     /// Generates a random query on the fields of [`extension`]. Lucene's syntax cannot express it.
-    pub fn draw_extended(draws: &mut Draws) -> Query {
-        if draws.chance(0.5) {
-            return Query::Parts(draws.pick::<&str>(&TAGS), draws.range(0, 20));
+    pub fn draw_extended(rng: &mut SeededRng) -> Query {
+        if rng.chance(0.5) {
+            return Query::Parts(rng.pick::<&str>(&TAGS), rng.range(0, 20));
         }
-        let filter = if draws.chance(0.5) {
+        let filter = if rng.chance(0.5) {
             Query::All
         } else {
-            Query::draw(draws, 2, 1)
+            Query::draw(rng, 2, 1)
         };
         Query::Nearest(
-            place(draws),
-            draws.magnitude(1, 30) as usize,
+            random_vector(rng),
+            rng.magnitude(1, 30) as usize,
             Box::new(filter),
         )
     }
@@ -165,8 +157,8 @@ impl Query {
                 let query = json!({"constant_score": {"filter": {"bool": {"filter": filter}}}});
                 json!({"nested": {"path": "parts", "score_mode": "sum", "query": query}})
             }
-            Query::Nearest(place, k, filter) => {
-                json!({"knn": {"field": "place", "query_vector": place, "k": k, "filter": filter.json()}})
+            Query::Nearest(vector, k, filter) => {
+                json!({"knn": {"field": "place", "query_vector": vector, "k": k, "filter": filter.json()}})
             }
             _ => json!({"query_string": {"query": self.to_string()}}),
         }
@@ -201,16 +193,16 @@ impl Query {
                     .collect()
             }
             Query::Nearest(target, k, filter) => {
-                let square = |place: [u64; 3]| -> u64 {
-                    place
+                let square = |vector: [u64; 3]| -> u64 {
+                    vector
                         .iter()
                         .zip(target)
-                        .map(|(one, other)| one.abs_diff(*other).pow(2))
+                        .map(|(left, other)| left.abs_diff(*other).pow(2))
                         .sum()
                 };
                 let allowed = filter.scores(notes).into_iter().zip(notes).enumerate();
                 let mut nearest = Vec::from_iter(allowed.filter_map(|(index, (score, note))| {
-                    Some((square(score.and(note.place)?), index))
+                    Some((square(score.and(note.vector)?), index))
                 }));
                 nearest.sort_unstable();
                 let mut scores = vec![None; notes.len()];
@@ -239,7 +231,7 @@ impl Query {
                     .iter()
                     .map(|word| {
                         idf(
-                            count(&|note| note.words(*field).any(|one| one == *word)),
+                            count(&|note| note.words(*field).any(|left| left == *word)),
                             all,
                         )
                     })
@@ -264,13 +256,15 @@ impl Query {
                     .map(|(sign, query)| (*sign, query.scores(notes)))
                     .collect();
                 let score = |note: usize| {
-                    let each = || scored.iter().map(|(sign, scores)| (*sign, scores[note]));
-                    let is_allowed =
-                        each().all(|clause| !matches!(clause, ("+", None) | ("-", Some(_))));
-                    let is_wanted = each().any(|(_, score)| score.is_some())
-                        || each().all(|(sign, _)| sign == "-");
-                    (is_allowed && is_wanted)
-                        .then(|| each().filter_map(|(_, score)| score).sum::<f64>() * *boost as f64)
+                    let clause_scores =
+                        || scored.iter().map(|(sign, scores)| (*sign, scores[note]));
+                    let is_allowed = clause_scores()
+                        .all(|clause| !matches!(clause, ("+", None) | ("-", Some(_))));
+                    let is_match = clause_scores().any(|(_, score)| score.is_some())
+                        || clause_scores().all(|(sign, _)| sign == "-");
+                    (is_allowed && is_match).then(|| {
+                        clause_scores().filter_map(|(_, score)| score).sum::<f64>() * *boost as f64
+                    })
                 };
                 (0..notes.len()).map(score).collect()
             }
@@ -373,55 +367,55 @@ impl History {
     fn at(&self, version: u64) -> (Vec<&str>, Vec<&Note>) {
         let changes = self.0.iter().take(version as usize).enumerate();
         let mut last = BTreeMap::new();
-        last.extend(changes.clone().map(|(place, (id, _))| (id, place)));
+        last.extend(changes.clone().map(|(index, (id, _))| (id, index)));
         changes
-            .filter(|(place, (id, _))| last[id] == *place)
+            .filter(|(index, (id, _))| last[id] == *index)
             .filter_map(|(_, (id, note))| Some((id.as_str(), note.as_ref()?)))
             .unzip()
     }
 
     /// Compares a search result with a scan.
     pub fn check(&self, pages: &Pages) -> Result<(), String> {
-        let wrong = |what: String| {
+        let fail = |message: String| {
             Err(format!(
-                "{} sorted by {} at version {}: {what}",
+                "{} sorted by {} at version {}: {message}",
                 pages.query, pages.order, pages.version
             ))
         };
         let (ids, notes) = self.at(pages.version);
         let mut matches: Vec<(usize, f64)> = (0..)
             .zip(pages.query.scores(&notes))
-            .filter_map(|(place, score)| Some((place, score?)))
+            .filter_map(|(index, score)| Some((index, score?)))
             .collect();
         let mut tags = BTreeMap::new();
-        for tag in matches.iter().filter_map(|(place, _)| notes[*place].tag) {
+        for tag in matches.iter().filter_map(|(index, _)| notes[*index].tag) {
             *tags.entry(tag.to_owned()).or_default() += 1;
         }
         if pages.total != matches.len() as u64 {
-            return wrong(format!(
+            return fail(format!(
                 "expected {} matches, got {}",
                 matches.len(),
                 pages.total
             ));
         }
         if pages.tags != tags {
-            return wrong(format!("matches by tag: {}", mismatch(&tags, &pages.tags)));
+            return fail(format!("matches by tag: {}", mismatch(&tags, &pages.tags)));
         }
         for (id, score, json) in &pages.hits {
             match matches
                 .iter_mut()
-                .find(|(place, _)| ids[*place] == id && notes[*place].json() == *json)
+                .find(|(index, _)| ids[*index] == id && notes[*index].json() == *json)
             {
                 // Use the rounded score from here on, because it decides near ties.
                 Some((_, exact)) if (*exact - f64::from(*score)).abs() <= 1e-5 * *exact => {
                     *exact = (*score).into()
                 }
                 Some((_, exact)) => {
-                    return wrong(format!("expected score {exact:.6} for {id}, got {score}"));
+                    return fail(format!("expected score {exact:.6} for {id}, got {score}"));
                 }
                 None => {
-                    let place = ids.iter().position(|known| known == id);
-                    return wrong(match place.map(|place| notes[place].json()) {
+                    let index = ids.iter().position(|known| known == id);
+                    return fail(match index.map(|index| notes[index].json()) {
                         None => format!("expected no document {id}, got {json}"),
                         Some(own) if own == *json => {
                             format!("expected {id} not to match, got {json}")
@@ -434,14 +428,14 @@ impl History {
         // A match on a later page may score higher within the rounding error.
         for (_, score) in matches
             .iter_mut()
-            .filter(|(place, _)| pages.hits.iter().all(|(id, ..)| id != ids[*place]))
+            .filter(|(index, _)| pages.hits.iter().all(|(id, ..)| id != ids[*index]))
         {
             *score *= 1.0 - 3e-5;
         }
         sort(&mut matches, &notes, pages.order);
-        let wanted: Vec<&str> = matches
+        let expected: Vec<&str> = matches
             .iter()
-            .map(|(place, _)| ids[*place])
+            .map(|(index, _)| ids[*index])
             .take(if pages.is_whole {
                 usize::MAX
             } else {
@@ -449,10 +443,10 @@ impl History {
             })
             .collect();
         let found: Vec<&str> = pages.hits.iter().map(|(id, ..)| id.as_str()).collect();
-        if found == wanted {
+        if found == expected {
             Ok(())
         } else {
-            wrong(format!("hits: {}", mismatch(&wanted, &found)))
+            fail(format!("hits: {}", mismatch(&expected, &found)))
         }
     }
 }
@@ -460,13 +454,13 @@ impl History {
 /// Sorts pairs of note index and score. The sort is stable.
 fn sort(matches: &mut [(usize, f64)], notes: &[&Note], order: &str) {
     let (tag, size) = (
-        |place: usize| (notes[place].tag.is_none(), notes[place].tag),
-        |place: usize| std::cmp::Reverse(notes[place].size),
+        |index: usize| (notes[index].tag.is_none(), notes[index].tag),
+        |index: usize| std::cmp::Reverse(notes[index].size),
     );
     match order {
-        "_score" => matches.sort_by(|(_, one), (_, other)| (other + 0.0).total_cmp(&(one + 0.0))),
-        "tag,size:desc" => matches.sort_by_key(|(place, _)| (tag(*place), size(*place))),
-        "size:desc,tag" => matches.sort_by_key(|(place, _)| (size(*place), tag(*place))),
+        "_score" => matches.sort_by(|(_, left), (_, other)| (other + 0.0).total_cmp(&(left + 0.0))),
+        "tag,size:desc" => matches.sort_by_key(|(index, _)| (tag(*index), size(*index))),
+        "size:desc,tag" => matches.sort_by_key(|(index, _)| (size(*index), tag(*index))),
         _ => {}
     }
 }

@@ -19,11 +19,11 @@ pub(super) struct Reader {
 fn clause(view: &Arc<View>, query: &Query) -> Result<Clause, Error> {
     let search = Search(from_ref(view));
     let parse = |text: &str| -> Result<Clause, Error> {
-        let asking = Asking {
+        let context = Asking {
             mismatch: Mismatch::FieldsForgiven,
             ..Asking::new(&view.definition, 0)
         };
-        let parsed = asking
+        let parsed = context
             .parse(Syntax::Classic, text)
             .map_err(|error| error.to_string())?;
         Ok(Clause::Query(parsed.query))
@@ -37,15 +37,15 @@ fn clause(view: &Arc<View>, query: &Query) -> Result<Clause, Error> {
                 .addresses()?;
             let notes = Vec::from_iter(parts.into_iter().map(|part| search.enclosing(part, None)));
             notes
-                .chunk_by(|one, next| one == next)
+                .chunk_by(|previous, next| previous == next)
                 .map(|same| (same[0], same.len() as f32))
                 .collect()
         }
-        Query::Nearest(place, k, filter) => {
+        Query::Nearest(vector, k, filter) => {
             let (filter, field) = (clause(view, filter)?, view.definition.known("place")?);
             search.matching(from_ref(&filter)).nearest(
                 field,
-                &place.map(|number| number as f32),
+                &vector.map(|number| number as f32),
                 *k,
                 None,
             )?

@@ -9,19 +9,22 @@ use std::path::Path;
 impl World {
     /// Corrupts a byte of a segment, checks that the error names the file, and rewrites it as if from another member's
     /// copy.
-    pub(super) fn damage(&mut self, store: &mut Segments) -> Result<(), Stop> {
+    pub(super) fn corrupt(&mut self, store: &mut Segments) -> Result<(), Stop> {
         let segments = store.current().segments.clone();
         if segments.is_empty() {
             return Ok(());
         }
         let Machine {
-            disk, draws, log, ..
+            disk,
+            draws: rng,
+            log,
+            ..
         } = &mut self.machine;
-        let segment = *draws.pick(&segments);
+        let segment = *rng.pick(&segments);
         let name = segment.file_name();
-        let offset = 8 + draws.range(0, segment.length + 4);
+        let offset = 8 + rng.range(0, segment.length + 4);
         let path = Path::new(STORE).join(&name);
-        if disk.rot(&path, offset, 1 << draws.range(0, 8)).is_err() {
+        if disk.rot(&path, offset, 1 << rng.range(0, 8)).is_err() {
             return Ok(());
         }
 
@@ -60,7 +63,10 @@ impl World {
             return Ok(());
         }
         let Machine {
-            disk, draws, log, ..
+            disk,
+            draws: rng,
+            log,
+            ..
         } = &mut self.machine;
         let names = disk.list(Path::new(STORE))?;
         let is_list = |name: &&String| name.starts_with("state-") && !name.ends_with(".tmp");
@@ -77,8 +83,8 @@ impl World {
             return Err(Stop::Broken("recovery", message));
         }
 
-        let offset = draws.range(0, length);
-        let mask = 1 << draws.range(0, 8);
+        let offset = rng.range(0, length);
+        let mask = 1 << rng.range(0, 8);
         log.call(|| format!("open the store while byte {offset} of {newest} is corrupt"));
         disk.rot(&path, offset, mask)?;
         let got = match Segments::open(disk, self.options.clone()) {

@@ -8,8 +8,8 @@ mod corruption;
 use holdfast_harness::{
     Outcome, Planted, Run, Scenario,
     Switch::OfScenario,
+    planted_bugs,
     record::{cpu_ns, own_bug},
-    zoo,
 };
 use holdfast_host::Disk;
 use holdfast_record::{
@@ -18,7 +18,7 @@ use holdfast_record::{
 };
 use holdfast_segments::{Manifest, Mutant, Options, Segment, Segments, SegmentsError, Version};
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     plan::{DiskProfile, FaultPlan},
     steps::Steps,
 };
@@ -115,8 +115,8 @@ struct World {
     committed: Manifest,
     unsure: Option<Manifest>,
     /// The retained versions by number, and those whose retention is unknown.
-    kept: BTreeMap<u64, Manifest>,
-    unsure_kept: BTreeSet<u64>,
+    retained: BTreeMap<u64, Manifest>,
+    maybe_retained: BTreeSet<u64>,
     /// The disk's error count when the process started.
     errors_at_start: u64,
     /// Whether this process has continued after operations failed for lack of power.
@@ -196,7 +196,7 @@ impl Workload for World {
         match self.machine.draws.range(0, 10) {
             0..5 => self.commit(process),
             5 => self.keep(&mut process.store),
-            6 => self.damage(&mut process.store),
+            6 => self.corrupt(&mut process.store),
             _ => self.read(process),
         }
     }
@@ -209,15 +209,15 @@ impl Workload for World {
 
 impl World {
     fn new(plan: &FaultPlan, mutant: Option<Mutant>, lane: Option<&str>) -> World {
-        let mut draws = Draws::new(plan.seed, Domain::Workload, 0);
+        let mut rng = SeededRng::new(plan.seed, Domain::Workload, 0);
         let profile = DiskProfile {
-            short_io: if draws.chance(0.5) { 0.05 } else { 0.0 },
-            write_back: if draws.chance(0.5) { 0.2 } else { 0.0 },
-            sync_error: if draws.chance(0.5) { 0.03 } else { 0.0 },
+            short_io: if rng.chance(0.5) { 0.05 } else { 0.0 },
+            write_back: if rng.chance(0.5) { 0.2 } else { 0.0 },
+            sync_error: if rng.chance(0.5) { 0.03 } else { 0.0 },
             ..DiskProfile::default()
         };
         World {
-            machine: Machine::new(plan.chance(), draws, &profile, MARKS, lane),
+            machine: Machine::new(plan.chance(), rng, &profile, MARKS, lane),
             options: Options {
                 directory: PathBuf::from(STORE),
                 identity: IDENTITY,
@@ -226,8 +226,8 @@ impl World {
             contents: BTreeMap::new(),
             committed: Manifest::default(),
             unsure: None,
-            kept: BTreeMap::new(),
-            unsure_kept: BTreeSet::new(),
+            retained: BTreeMap::new(),
+            maybe_retained: BTreeSet::new(),
             errors_at_start: 0,
             has_survived_cut: false,
             commits: 0,
@@ -247,19 +247,19 @@ impl World {
             return Err(Stop::Broken("recovery", message));
         }
 
-        let kept: BTreeMap<_, _> = store
-            .kept()
-            .map(|kept| (kept.number, Manifest::clone(kept)))
+        let retained: BTreeMap<_, _> = store
+            .retained()
+            .map(|retained| (retained.number, Manifest::clone(retained)))
             .collect();
-        for number in std::mem::take(&mut self.unsure_kept) {
-            match kept.get(&number) {
-                Some(version) => drop(self.kept.insert(number, version.clone())),
-                None => drop(self.kept.remove(&number)),
+        for number in std::mem::take(&mut self.maybe_retained) {
+            match retained.get(&number) {
+                Some(version) => drop(self.retained.insert(number, version.clone())),
+                None => drop(self.retained.remove(&number)),
             }
         }
-        if kept != self.kept {
+        if retained != self.retained {
             let [expected, got] =
-                [&self.kept, &kept].map(|all| Vec::from_iter(all.values().map(describe)));
+                [&self.retained, &retained].map(|all| Vec::from_iter(all.values().map(describe)));
             let message = format!("the retained versions: {}", mismatch(&expected, &got));
             return Err(Stop::Broken("recovery", message));
         }
@@ -268,7 +268,7 @@ impl World {
 
     /// Checks that the directory contains all acknowledged data and nothing else.
     fn check_files(&mut self, store: &mut Segments) -> Result<(), Stop> {
-        let versions = self.kept.values().chain([&self.committed]);
+        let versions = self.retained.values().chain([&self.committed]);
         let segments = BTreeSet::from_iter(versions.flat_map(|version| version.segments.clone()));
         for segment in &segments {
             self.compare(store, *segment)?;
@@ -293,9 +293,11 @@ impl World {
 
     /// Compares a random part of a segment with what was written.
     fn compare(&mut self, store: &mut Segments, segment: Segment) -> Result<(), Stop> {
-        let Machine { disk, draws, .. } = &mut self.machine;
-        let from = draws.range(0, segment.length + 1);
-        let length = draws.range(0, MAX_BYTES) as usize;
+        let Machine {
+            disk, draws: rng, ..
+        } = &mut self.machine;
+        let from = rng.range(0, segment.length + 1);
+        let length = rng.range(0, MAX_BYTES) as usize;
         let read = store.read(disk, segment).and_then(|reader| {
             let read = reader.read(disk, from, length);
             let checked = reader.check(disk);
@@ -316,11 +318,13 @@ impl World {
     }
 
     fn write(&mut self, store: &mut Segments, content: &[u8]) -> Result<Segment, SegmentsError> {
-        let Machine { disk, draws, .. } = &mut self.machine;
-        let piece_bytes = draws.magnitude(1, MAX_BYTES) as usize;
+        let Machine {
+            disk, draws: rng, ..
+        } = &mut self.machine;
+        let chunk_bytes = rng.magnitude(1, MAX_BYTES) as usize;
         let mut writer = store.create(disk)?;
-        for piece in content.chunks(piece_bytes) {
-            if let Err(error) = writer.write(disk, piece) {
+        for chunk in content.chunks(chunk_bytes) {
+            if let Err(error) = writer.write(disk, chunk) {
                 store.abandon(disk, writer);
                 return Err(error.into());
             }
@@ -331,14 +335,16 @@ impl World {
     /// Commits a mix of existing and new segments.
     fn commit(&mut self, process: &mut Process) -> Result<(), Stop> {
         let store = &mut process.store;
-        let Machine { draws, log, .. } = &mut self.machine;
-        let contents = Vec::from_iter((0..draws.range(0, 4)).map(|_| draw_content(draws)));
-        let note = draws.bits().to_le_bytes().to_vec();
-        let is_pinned = draws.chance(0.3);
+        let Machine {
+            draws: rng, log, ..
+        } = &mut self.machine;
+        let contents = Vec::from_iter((0..rng.range(0, 4)).map(|_| draw_content(rng)));
+        let note = rng.bits().to_le_bytes().to_vec();
+        let is_pinned = rng.chance(0.3);
         // Retry a failed commit.
         let base = self.unsure.as_ref().unwrap_or(&self.committed);
         let (mut segments, dropped): (Vec<Segment>, Vec<Segment>) =
-            base.segments.iter().partition(|_| draws.chance(0.8));
+            base.segments.iter().partition(|_| rng.chance(0.8));
         log.call(|| {
             let lengths = Vec::from_iter(contents.iter().map(Vec::len));
             let dropped = names(&dropped);
@@ -403,10 +409,13 @@ impl World {
     /// Retains the current version, or releases a retained one.
     fn keep(&mut self, store: &mut Segments) -> Result<(), Stop> {
         let Machine {
-            disk, draws, log, ..
+            disk,
+            draws: rng,
+            log,
+            ..
         } = &mut self.machine;
-        let oldest = self.kept.keys().next().copied();
-        let released = oldest.filter(|_| draws.chance(0.6));
+        let oldest = self.retained.keys().next().copied();
+        let released = oldest.filter(|_| rng.chance(0.6));
         let current = store.current();
         let number = released.unwrap_or(current.number);
         let verb = released.map_or("retain", |_| "release");
@@ -419,15 +428,15 @@ impl World {
         if let Err(error) = result {
             if !matches!(error, SegmentsError::Failed) {
                 // The model adopts the state found at the next start.
-                self.unsure_kept.insert(number);
+                self.maybe_retained.insert(number);
             }
             return Err(error.into());
         }
 
         if released.is_some() {
-            self.kept.remove(&number);
+            self.retained.remove(&number);
         } else {
-            self.kept.insert(number, Manifest::clone(&current));
+            self.retained.insert(number, Manifest::clone(&current));
             self.machine.note("version-kept");
         }
         Ok(())
@@ -439,9 +448,11 @@ impl World {
         if readers.is_empty() {
             return Ok(());
         }
-        let Machine { draws, log, .. } = &mut self.machine;
-        let reader = draws.range(0, readers.len() as u64) as usize;
-        let is_last_read = draws.chance(0.5);
+        let Machine {
+            draws: rng, log, ..
+        } = &mut self.machine;
+        let reader = rng.range(0, readers.len() as u64) as usize;
+        let is_last_read = rng.chance(0.5);
         let number = readers[reader].number;
         let segments = readers[reader].segments.clone();
         log.call(|| format!("read pinned version {number}: {}", names(&segments)));
@@ -461,9 +472,9 @@ impl World {
     }
 }
 
-fn draw_content(draws: &mut Draws) -> Vec<u8> {
-    let length = draws.magnitude(1, MAX_BYTES) - 1;
-    let first = draws.bits();
+fn draw_content(rng: &mut SeededRng) -> Vec<u8> {
+    let length = rng.magnitude(1, MAX_BYTES) - 1;
+    let first = rng.bits();
     let byte = |at: u64| (first ^ at.wrapping_mul(0x9e37_79b9)).to_le_bytes()[at as usize % 4];
     (0..length).map(byte).collect()
 }

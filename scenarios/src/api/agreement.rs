@@ -10,7 +10,7 @@ use super::{
 };
 use holdfast_harness::cluster;
 use holdfast_harness::cluster::healthy_nodes;
-use holdfast_sim::draw::{Domain, Draws, name_hash};
+use holdfast_sim::draw::{Domain, SeededRng, name_hash};
 use http::Method;
 use serde_json::Value;
 use std::time::Duration;
@@ -43,12 +43,12 @@ pub(super) async fn check(client: Client) -> u64 {
     let mut streams = Vec::new();
     for endpoint in endpoints.filter(|endpoint| is_comparable(&client, endpoint)) {
         let key = name_hash(endpoint.id());
-        let draws = |sample| Draws::new(world.plan().seed, Domain::Workload, key ^ sample);
-        streams.extend((0..SAMPLES).map(|sample| (endpoint, draws(sample))));
+        let rng = |sample| SeededRng::new(world.plan().seed, Domain::Workload, key ^ sample);
+        streams.extend((0..SAMPLES).map(|sample| (endpoint, rng(sample))));
     }
     let mut reads: Vec<(Request<'_>, Value)> = Vec::new();
-    for (endpoint, draws) in &mut streams {
-        let request = client.generator(endpoint, draws, 0).request();
+    for (endpoint, rng) in &mut streams {
+        let request = client.generator(endpoint, rng, 0).request();
         if reads
             .iter()
             .all(|(known, _)| known.target() != request.target())
@@ -162,9 +162,9 @@ async fn read_everywhere(client: &Client, request: &Request<'_>) -> Result<Value
 async fn check_pages(
     client: &Client,
     request: &Request<'_>,
-    whole: &Value,
+    unpaged: &Value,
 ) -> Result<(), Disagreement> {
-    let fields = whole.as_object().into_iter().flatten();
+    let fields = unpaged.as_object().into_iter().flatten();
     let longest = fields.max_by_key(|(_, field)| elements(field).len());
     let Some((name, expected)) = longest.filter(|(_, field)| elements(field).len() > 1) else {
         return Ok(());
@@ -203,7 +203,7 @@ async fn check_pages(
     if !is_complete {
         expected.truncate(items.len());
     }
-    if whole["next"].is_string() {
+    if unpaged["next"].is_string() {
         items.truncate(expected.len());
     }
     let profile = client.workload.catalog.profile(request.endpoint);

@@ -17,7 +17,7 @@ use holdfast_harness::{cluster::name, full_lane::UnknownOutcomes};
 use holdfast_host::Host;
 use holdfast_node::http::{rfc3339, table::Head};
 use holdfast_sim::{
-    draw::{Domain, Draws, name_hash},
+    draw::{Domain, SeededRng, name_hash},
     full::World,
 };
 use http::Method;
@@ -81,13 +81,13 @@ impl Client {
     pub fn generator<'a>(
         &'a self,
         endpoint: &'a Endpoint,
-        draws: &'a mut Draws,
+        rng: &'a mut SeededRng,
         unique: u64,
     ) -> Generator<'a> {
         Generator {
             workload: &self.workload,
             endpoint,
-            draws,
+            draws: rng,
             unique,
             now: rfc3339(self.transport.host.unix_time()),
             optional: 0.0,
@@ -107,16 +107,16 @@ impl Client {
 
     async fn set_up_service(&self, service: &str, examples: &[String], first_number: u64) {
         let world = self.world();
-        let mut draws = Draws::new(world.plan().seed, Domain::Workload, name_hash(service));
+        let mut rng = SeededRng::new(world.plan().seed, Domain::Workload, name_hash(service));
         for (example, unique) in examples.iter().zip(first_number..) {
             let endpoint = self.workload.catalog.route(example);
-            let mut values = draws.clone();
+            let mut values = rng.clone();
             let request = self
                 .generator(endpoint, &mut values, unique)
                 .example(example);
             // A service rejects changes until its group exists, or until the set-up of another service has ended.
             for _ in 0..30 {
-                let settled = self.change(&request, &mut draws).await;
+                let settled = self.change(&request, &mut rng).await;
                 let is_done = settled.is_some_and(|settled| settled.response.is_success());
                 if is_done || world.now() >= world.horizon() {
                     break;
@@ -130,68 +130,68 @@ impl Client {
     pub async fn take_steps(self) -> u64 {
         self.world().sleep_until(FIRST_STEP).await;
         let mut steps = self.world().steps(10..150);
-        while let Some(mut draws) = steps.next().await {
+        while let Some(mut rng) = steps.next().await {
             let unique = u64::from(self.number + 1) * 10_000 + u64::from(steps.number());
-            self.step(&mut draws, unique).await;
+            self.step(&mut rng, unique).await;
         }
         self.requests()
     }
 
-    async fn step(&self, draws: &mut Draws, unique: u64) {
+    async fn step(&self, rng: &mut SeededRng, unique: u64) {
         let catalog = &self.workload.catalog;
-        let endpoint = self.pick_endpoint(draws);
+        let endpoint = self.pick_endpoint(rng);
         // The request has its own stream, so that the rest of the step does not depend on earlier responses.
-        let mut values = Draws::new(draws.bits(), Domain::Workload, 0);
+        let mut values = SeededRng::new(rng.bits(), Domain::Workload, 0);
         let mut generator = self.generator(endpoint, &mut values, unique);
-        generator.optional = *draws.pick(&[0.0, 0.1, 0.25, 0.6]);
-        generator.boundary = *draws.pick(&[0.0, 0.0, 0.0, 0.25]);
+        generator.optional = *rng.pick(&[0.0, 0.1, 0.25, 0.6]);
+        generator.boundary = *rng.pick(&[0.0, 0.0, 0.0, 0.25]);
         let mut request = generator.request();
 
         if endpoint.is_documented()
-            && draws.chance(0.1)
-            && let Some(defect) = invalidate(catalog, &mut request, draws)
+            && rng.chance(0.1)
+            && let Some(defect) = invalidate(catalog, &mut request, rng)
         {
-            return self.expect_rejection(&request, &defect, draws).await;
+            return self.expect_rejection(&request, &defect, rng).await;
         }
         if !endpoint.is_change() {
-            return self.read(request, draws).await;
+            return self.read(request, rng).await;
         }
 
-        let settled = self.change(&request, draws).await;
+        let settled = self.change(&request, rng).await;
         if let Some(settled) = settled.filter(|settled| settled.response.is_success()) {
             let is_exempt = catalog
                 .profile(endpoint)
                 .exempt
                 .replay
                 .contains(endpoint.id());
-            if request.is_retryable() && !is_exempt && draws.chance(0.4) {
-                self.replay(&request, &settled, draws).await;
+            if request.is_retryable() && !is_exempt && rng.chance(0.4) {
+                self.replay(&request, &settled, rng).await;
             }
-            if endpoint.is_documented() && draws.chance(0.7) {
-                self.read_back(&request, &settled, draws).await;
+            if endpoint.is_documented() && rng.chance(0.7) {
+                self.read_back(&request, &settled, rng).await;
             }
         }
     }
 
     /// Picks an operation, and one of its paths. A path is more likely the more examples it has.
-    fn pick_endpoint(&self, draws: &mut Draws) -> &Endpoint {
+    fn pick_endpoint(&self, rng: &mut SeededRng) -> &Endpoint {
         let catalog = &self.workload.catalog;
-        let id = *draws.pick(&self.workload.operations);
+        let id = *rng.pick(&self.workload.operations);
         let mut paths = Vec::new();
         for endpoint in catalog.endpoints.iter().filter(|known| known.id() == id) {
             let is_restricted = catalog.profile(endpoint).examples_only.contains(id);
             let weight = 3 * endpoint.examples.len() + usize::from(!is_restricted);
             paths.extend(std::iter::repeat_n(endpoint, weight));
         }
-        draws.pick::<&Endpoint>(&paths)
+        rng.pick::<&Endpoint>(&paths)
     }
 
-    fn pick_node(&self, draws: &mut Draws) -> u32 {
-        draws.range(0, u64::from(self.world().plan().nodes)) as u32
+    fn pick_node(&self, rng: &mut SeededRng) -> u32 {
+        rng.range(0, u64::from(self.world().plan().nodes)) as u32
     }
 
-    async fn expect_rejection(&self, request: &Request<'_>, defect: &str, draws: &mut Draws) {
-        let node = self.pick_node(draws);
+    async fn expect_rejection(&self, request: &Request<'_>, defect: &str, rng: &mut SeededRng) {
+        let node = self.pick_node(rng);
         match self.send(node, request).await {
             Ok(response) if response.status < 400 => {
                 let message = format!("expected a 4xx status for {defect}, got {response}");
@@ -202,15 +202,15 @@ impl Client {
         }
     }
 
-    async fn read(&self, mut request: Request<'_>, draws: &mut Draws) {
+    async fn read(&self, mut request: Request<'_>, rng: &mut SeededRng) {
         let endpoint = request.endpoint;
-        let node = self.pick_node(draws);
+        let node = self.pick_node(rng);
         let socket_share = if endpoint.is_stream() { 0.3 } else { 0.03 };
-        if request.method == Method::GET && draws.chance(socket_share) {
+        if request.method == Method::GET && rng.chance(socket_share) {
             return self.read_socket(node, &request).await;
         }
 
-        if endpoint.operation.head == Head::AsGet && draws.chance(0.05) {
+        if endpoint.operation.head == Head::AsGet && rng.chance(0.05) {
             request.method = Method::HEAD;
         }
         let response = self.send(node, &request).await;
@@ -242,11 +242,11 @@ impl Client {
     }
 
     /// Sends a change, and retries it on other nodes if it has a key. Returns `None` if no attempt has settled it.
-    async fn change(&self, request: &Request<'_>, draws: &mut Draws) -> Option<Settled> {
+    async fn change(&self, request: &Request<'_>, rng: &mut SeededRng) -> Option<Settled> {
         let world = self.world();
         let id = self.workload.changes.begin(request, world.now());
         let attempts = if request.is_retryable() { ATTEMPTS } else { 1 };
-        let first_node = self.pick_node(draws);
+        let first_node = self.pick_node(rng);
         let mut is_unknown = false;
         let mut settled = None;
         for attempt in 0..attempts {
@@ -282,11 +282,11 @@ impl Client {
     }
 
     /// Repeats a successful change with the same key, which must return the same response.
-    async fn replay(&self, request: &Request<'_>, first: &Settled, draws: &mut Draws) {
+    async fn replay(&self, request: &Request<'_>, first: &Settled, rng: &mut SeededRng) {
         // Other clients and faults get time to change the state that the request depends on.
-        let delay = Duration::from_millis(*draws.pick(&[0, 0, 0, 400]));
+        let delay = Duration::from_millis(*rng.pick(&[0, 0, 0, 400]));
         self.world().sleep(delay).await;
-        let node = self.pick_node(draws);
+        let node = self.pick_node(rng);
         let Ok(second) = self.send(node, request).await else {
             return;
         };
@@ -330,7 +330,7 @@ impl Client {
         self.verify("idempotent", node, request, checked);
     }
 
-    async fn read_back(&self, change: &Request<'_>, settled: &Settled, draws: &mut Draws) {
+    async fn read_back(&self, change: &Request<'_>, settled: &Settled, rng: &mut SeededRng) {
         let catalog = &self.workload.catalog;
         let Some(read) = read_back::find_read(catalog, change, &settled.response) else {
             return;
@@ -338,7 +338,7 @@ impl Client {
         // Other reads may be served from the node's own state.
         let is_linearizable = read.endpoint.parameter("consistency").is_some();
         let node = if is_linearizable {
-            self.pick_node(draws)
+            self.pick_node(rng)
         } else {
             settled.node
         };

@@ -5,7 +5,7 @@ use super::{
     request::{Body, Request},
     schema::elements,
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use serde_json::{Value, json};
 
 const UNKNOWN: &str = "no_such_name";
@@ -14,14 +14,14 @@ const UNKNOWN: &str = "no_such_name";
 pub(super) fn invalidate(
     catalog: &Catalog,
     request: &mut Request<'_>,
-    draws: &mut Draws,
+    rng: &mut SeededRng,
 ) -> Option<String> {
     let endpoint = request.endpoint;
     if let (Body::Json(body), Some(schema)) = (&mut request.body, endpoint.body_schema())
-        && draws.chance(0.8)
+        && rng.chance(0.8)
     {
         let mut changed = body.clone();
-        change_part(&mut changed, draws);
+        change_part(&mut changed, rng);
         let mismatch = catalog.schemas.check(schema, &changed).err()?;
         *body = changed;
         return Some(format!("a body that violates its schema ({mismatch})"));
@@ -31,8 +31,8 @@ pub(super) fn invalidate(
     let parameters: Vec<&Value> = parameters
         .filter(|parameter| parameter["in"] == "query")
         .collect();
-    if !parameters.is_empty() && draws.chance(0.6) {
-        let parameter = *draws.pick(&parameters);
+    if !parameters.is_empty() && rng.chance(0.6) {
+        let parameter = *rng.pick(&parameters);
         let name = parameter["name"].as_str()?;
         if parameter["required"] == true {
             request.remove_parameter(name);
@@ -56,23 +56,23 @@ pub(super) fn invalidate(
 }
 
 /// Adds, removes or replaces a field at a random depth.
-fn change_part(value: &mut Value, draws: &mut Draws) {
+fn change_part(value: &mut Value, rng: &mut SeededRng) {
     let length = elements(value).len() as u64;
     match value {
-        Value::Object(fields) if fields.is_empty() || draws.chance(0.25) => {
+        Value::Object(fields) if fields.is_empty() || rng.chance(0.25) => {
             fields.insert(UNKNOWN.to_owned(), json!(1));
         }
         Value::Object(fields) => {
             let names: Vec<String> = fields.keys().cloned().collect();
-            let name = draws.pick(&names);
-            if draws.chance(0.3) {
+            let name = rng.pick(&names);
+            if rng.chance(0.3) {
                 fields.remove(name);
             } else {
-                change_part(&mut fields[name], draws);
+                change_part(&mut fields[name], rng);
             }
         }
-        Value::Array(items) if length > 0 && draws.chance(0.8) => {
-            change_part(&mut items[draws.range(0, length) as usize], draws);
+        Value::Array(items) if length > 0 && rng.chance(0.8) => {
+            change_part(&mut items[rng.range(0, length) as usize], rng);
         }
         Value::Bool(_) => *value = json!(UNKNOWN),
         _ => *value = json!(true),

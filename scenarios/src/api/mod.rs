@@ -31,7 +31,7 @@ use holdfast_node::{
 };
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
     plan::FaultPlan,
 };
@@ -115,12 +115,12 @@ fn faults(seed: u64) -> FaultPlan {
 
 async fn simulate(world: World) -> u64 {
     let seed = world.plan().seed;
-    let mut draws = Draws::new(seed, Domain::Workload, SELECTION);
-    let catalog = Catalog::new(&select_services(seed, &mut draws));
-    let api_keys = topology::start(&world, &catalog, &mut draws);
+    let mut rng = SeededRng::new(seed, Domain::Workload, SELECTION);
+    let catalog = Catalog::new(&select_services(seed, &mut rng));
+    let api_keys = topology::start(&world, &catalog, &mut rng);
     let workload = Arc::new(Workload {
         world: world.clone(),
-        operations: select_operations(&catalog, &mut draws),
+        operations: select_operations(&catalog, &mut rng),
         catalog,
         api_keys,
         memory: Memory::default(),
@@ -144,21 +144,21 @@ async fn simulate(world: World) -> u64 {
 }
 
 /// Selects one service in rotation, so that consecutive seeds cover all, and up to two more in proportion to their sizes.
-fn select_services(seed: u64, draws: &mut Draws) -> Vec<&'static Service> {
+fn select_services(seed: u64, rng: &mut SeededRng) -> Vec<&'static Service> {
     let by_path = OFFERED
         .iter()
         .flat_map(|service| service.paths.iter().map(|_| *service));
     let by_path: Vec<_> = by_path.collect();
 
     let mut services = vec![OFFERED[(seed % OFFERED.len() as u64) as usize]];
-    for _ in 0..draws.range(1, 3) {
-        services.push(*draws.pick(&by_path));
+    for _ in 0..rng.range(1, 3) {
+        services.push(*rng.pick(&by_path));
     }
     services
 }
 
-fn select_operations(catalog: &Catalog, draws: &mut Draws) -> Vec<&'static str> {
-    let share = *draws.pick(&[0.5, 0.8, 1.0]);
+fn select_operations(catalog: &Catalog, rng: &mut SeededRng) -> Vec<&'static str> {
+    let share = *rng.pick(&[0.5, 0.8, 1.0]);
     let mut ids = Vec::new();
     let mut operations = Vec::new();
     for endpoint in &catalog.endpoints {
@@ -167,7 +167,7 @@ fn select_operations(catalog: &Catalog, draws: &mut Draws) -> Vec<&'static str> 
             continue;
         }
         ids.push(id);
-        if operations.is_empty() || draws.chance(share) {
+        if operations.is_empty() || rng.chance(share) {
             let weight = catalog.profile(endpoint).weight(endpoint);
             operations.extend(std::iter::repeat_n(id, weight));
         }

@@ -59,8 +59,8 @@ fn is_member(read: &Endpoint, collection: &str) -> bool {
     parts.is_some_and(|(parent, last)| parent == collection && last.starts_with('{'))
 }
 
-fn has_same_reply(one: &Endpoint, other: &Endpoint) -> bool {
-    one.reply_schema().is_some() && one.reply_schema() == other.reply_schema()
+fn has_same_reply(left: &Endpoint, other: &Endpoint) -> bool {
+    left.reply_schema().is_some() && left.reply_schema() == other.reply_schema()
 }
 
 /// Checks the response to the read that [`find_read`] has returned.

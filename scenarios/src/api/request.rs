@@ -169,8 +169,10 @@ impl<'a> Generator<'a> {
         let endpoint = self.endpoint;
         for parameter in &endpoint.parameters {
             let name = parameter["name"].as_str().unwrap_or_default();
-            let is_wanted = parameter["required"] == true || self.draws.chance(self.optional);
-            if !is_wanted || parameter["in"] == "path" || [IDEMPOTENCY_KEY, SESSION].contains(&name)
+            let is_included = parameter["required"] == true || self.draws.chance(self.optional);
+            if !is_included
+                || parameter["in"] == "path"
+                || [IDEMPOTENCY_KEY, SESSION].contains(&name)
             {
                 continue;
             }

@@ -9,7 +9,7 @@ use holdfast_node::{
     config::{AuthKey, AuthMode, EngineConfig},
     http::{ApiKey, Planted},
 };
-use holdfast_sim::{disk::SimDisk, draw::Draws, full::World};
+use holdfast_sim::{disk::SimDisk, draw::SeededRng, full::World};
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use std::{
     io,
@@ -26,14 +26,14 @@ const SHARED_FILE: &str = "lamp.txt";
 const GNUTELLA_PORT: u16 = 6346;
 
 /// Starts all machines. Returns the clients' API keys, if the nodes require any.
-pub(super) fn start(world: &World, catalog: &Catalog, draws: &mut Draws) -> Vec<ApiKey> {
+pub(super) fn start(world: &World, catalog: &Catalog, rng: &mut SeededRng) -> Vec<ApiKey> {
     let services: Vec<&str> = catalog.profiles.keys().copied().collect();
     // Approvals need clients with different identities.
-    let key_count = if draws.chance(0.5) { CLIENTS } else { 0 };
+    let key_count = if rng.chance(0.5) { CLIENTS } else { 0 };
     let generate = |number| ApiKey::generate(&mut ChaCha8Rng::seed_from_u64(u64::from(number)));
     let api_keys: Vec<ApiKey> = (0..key_count).map(generate).collect();
     // The short timeout makes a node report an unknown outcome before the client gives up.
-    let request_timeout = Duration::from_millis(*draws.pick(&[1_000, 5_000]));
+    let request_timeout = Duration::from_millis(*rng.pick(&[1_000, 5_000]));
 
     let accepted = api_keys.clone();
     cluster::start(world, Planted::default(), move |node, runtime| {

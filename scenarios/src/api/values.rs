@@ -6,7 +6,7 @@ use super::{
     profile::Profile,
     schema::{alternatives, is_required, types},
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use serde_json::{Map, Value, json};
 
 /// The depth from which arrays are empty and objects have only their required fields.
@@ -16,7 +16,7 @@ const MAX_DEPTH: usize = 6;
 pub(super) struct Generator<'a> {
     pub workload: &'a Workload,
     pub endpoint: &'a Endpoint,
-    pub draws: &'a mut Draws,
+    pub draws: &'a mut SeededRng,
     /// A number that no other step has.
     pub unique: u64,
     /// The client's time, in RFC 3339.
@@ -135,8 +135,8 @@ impl<'a> Generator<'a> {
     fn object(&mut self, name: &str, schema: &Value, depth: usize) -> Map<String, Value> {
         let mut fields = Map::new();
         for (field, declared) in schema["properties"].as_object().into_iter().flatten() {
-            let is_wanted = depth < MAX_DEPTH && self.draws.chance(self.optional);
-            if (is_wanted || is_required(schema, field))
+            let is_included = depth < MAX_DEPTH && self.draws.chance(self.optional);
+            if (is_included || is_required(schema, field))
                 && let Some(value) = self.field(field, declared, depth + 1)
             {
                 fields.insert(field.clone(), value);

@@ -8,7 +8,7 @@ use holdfast_node::{
     client::{Call, Client, ClientConfig, Effect},
     config::EngineConfig,
 };
-use holdfast_scenarios::custom::{endpoints, name, place};
+use holdfast_scenarios::custom::{configure_node, endpoints, name};
 use holdfast_sim::{
     full::{Settings, World, run},
     plan::FaultPlan,
@@ -55,7 +55,7 @@ fn change(method: Method, target: &str) -> Call {
 
 fn config(node: u32) -> EngineConfig {
     let mut config = EngineConfig::default();
-    place(&mut config, node, NODES);
+    configure_node(&mut config, node, NODES);
     config.ledger.enabled = true;
     #[cfg(feature = "search")]
     {

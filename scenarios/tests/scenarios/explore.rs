@@ -20,16 +20,16 @@ struct Page {
 }
 
 impl Page {
-    fn open(folder: &Path) -> Page {
+    fn open(directory: &Path) -> Page {
         let mut program = Command::new(env!("CARGO_BIN_EXE_seeds"))
             .args(["explore", "raft-kv", "--folder"])
-            .arg(folder)
+            .arg(directory)
             .stdout(Stdio::piped())
             .spawn()
             .expect("it starts");
         let mut line = String::new();
-        let said = program.stdout.take().expect("it was piped");
-        let read = BufReader::new(said).read_line(&mut line);
+        let stdout = program.stdout.take().expect("it was piped");
+        let read = BufReader::new(stdout).read_line(&mut line);
         read.expect("it says where the page is");
         let address = line.trim().trim_start_matches("open ").to_owned();
         Page { program, address }
@@ -52,53 +52,53 @@ fn a_run_is_played_and_broken_in_a_browser() {
         return skip("exploring a run: HOLDFAST_PLAYWRIGHT does not name its client");
     };
     let path = std::env::var_os("PATH").unwrap_or_default();
-    let mut programs = std::env::split_paths(&path).map(|folder| folder.join("chromium"));
+    let mut programs = std::env::split_paths(&path).map(|directory| directory.join("chromium"));
     let Some(chromium) = programs.find(|program| program.is_file()) else {
         return skip("exploring a run: Chromium is not there");
     };
-    let folder = tempfile::tempdir().expect("a folder");
-    let page = Page::open(folder.path());
+    let directory = tempfile::tempdir().expect("a folder");
+    let page = Page::open(directory.path());
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/explore.mjs");
     let mut node = Command::new("node");
     let output = node.arg(script).arg(home).arg(&page.address).arg(chromium);
     let output = output.output().expect("Node.js runs");
-    let told = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{told}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{stderr}");
     let saved = String::from_utf8_lossy(&output.stdout);
     let plan = FaultPlan::load(Path::new(saved.trim())).expect("a plan");
     assert_eq!(plan.faults.len(), 3, "{plan:?}");
 }
 
 /// What the page answers to a request.
-fn ask(address: &str, request: &str) -> String {
+fn send(address: &str, request: &str) -> String {
     let address = address.trim_start_matches("http://");
     let mut stream = TcpStream::connect(address).expect("it listens");
     let request = request.replace("HERE", address);
     stream.write_all(request.as_bytes()).expect("it is taken");
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).expect("an answer");
-    answer
+    let mut response = String::new();
+    stream.read_to_string(&mut response).expect("an answer");
+    response
 }
 
 #[test]
-fn plans_that_are_none_and_pages_of_others_are_refused() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let page = Page::open(folder.path());
+fn plans_that_are_none_and_pages_of_others_are_rejected() {
+    let directory = tempfile::tempdir().expect("a folder");
+    let page = Page::open(directory.path());
     let post = |head: &str, body: &str| {
         let length = body.len();
         let request = format!(
             "POST /play HTTP/1.1\r\n{head}\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{body}"
         );
-        ask(&page.address, &request)
+        send(&page.address, &request)
     };
-    let answer = post("host: HERE", "{\"version\": 1,\n \"scenario\": 7}");
-    assert!(answer.starts_with("HTTP/1.1 400"), "{answer}");
-    assert!(answer.contains("the plan:2:14"), "{answer}");
+    let response = post("host: HERE", "{\"version\": 1,\n \"scenario\": 7}");
+    assert!(response.starts_with("HTTP/1.1 400"), "{response}");
+    assert!(response.contains("the plan:2:14"), "{response}");
     for head in [
         "host: evil.example",
         "host: HERE\r\norigin: http://evil.example",
     ] {
-        let answer = post(head, "{}");
-        assert!(answer.starts_with("HTTP/1.1 403"), "{answer}");
+        let response = post(head, "{}");
+        assert!(response.starts_with("HTTP/1.1 403"), "{response}");
     }
 }

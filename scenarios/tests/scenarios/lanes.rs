@@ -28,8 +28,11 @@ fn timeline(path: &Path) -> Timeline {
 
 #[test]
 fn a_plan_of_the_full_lane_is_replayed_in_the_full_lane() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let (story, plan) = (folder.path().join("t.json"), folder.path().join("p.json"));
+    let directory = tempfile::tempdir().expect("a folder");
+    let (story, plan) = (
+        directory.path().join("t.json"),
+        directory.path().join("p.json"),
+    );
     let (story_name, plan_name) = (story.display().to_string(), plan.display().to_string());
     let run = ["run", "raft-kv", "--timeline", &story_name];
     let first = seeds(&[&run[..], &["--lane", "full", "--seed", "5"]].concat());
@@ -81,7 +84,7 @@ fn what_stands_in_every_node_of_the_full_lane_sees_a_commit_by_counting() {
 
 /// A failure is made smaller until a person can read it, and what is left fails in the same way.
 #[test]
-fn a_failure_is_told_in_a_few_calls() {
+fn a_failure_is_reported_in_a_few_calls() {
     let mutant = ["--mutant", "sessions-not-in-snapshot"];
     let worker = |arguments: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_seeds"));
@@ -189,9 +192,9 @@ fn guided_search_in_the_full_lane_does_not_depend_on_the_number_of_jobs() {
         let output = command.arg("--records").arg(file.path()).output();
         serde_json::from_slice(&output.expect("the worker starts").stdout).expect("a result")
     };
-    let alone = vary("1");
-    assert_eq!((alone.runs, &alone.failed), (4, &None));
-    assert_eq!(vary("3"), alone);
+    let sequential = vary("1");
+    assert_eq!((sequential.runs, &sequential.failed), (4, &None));
+    assert_eq!(vary("3"), sequential);
 }
 
 #[test]
@@ -234,7 +237,7 @@ fn a_lost_disk_and_every_operator_action_take_effect() {
 }
 
 #[test]
-fn a_plan_that_names_a_missing_client_is_refused() {
+fn a_plan_that_names_a_missing_client_is_rejected() {
     let mut plan = FaultPlan::quiet("raft-kv", 1, 3, 1_000_000_000);
     plan.calls = Some(vec![holdfast_record::PlannedCall {
         at_ns: 0,
@@ -248,6 +251,6 @@ fn a_plan_that_names_a_missing_client_is_refused() {
         .args(["run", "raft-kv", "--replay"])
         .arg(file.path())
         .output();
-    let said = output.expect("the worker starts").stderr;
-    assert!(String::from_utf8_lossy(&said).contains("calls[0].client: client 99"));
+    let stderr = output.expect("the worker starts").stderr;
+    assert!(String::from_utf8_lossy(&stderr).contains("calls[0].client: client 99"));
 }

@@ -135,8 +135,8 @@ fn visit<F>(
             };
             let node = Node::launch_with(host, config(), hooks).await;
             let node = node.expect("it starts");
-            let why = node.failed().await;
-            panic!("{why}");
+            let reason = node.failed().await;
+            panic!("{reason}");
         });
         let visited = world.client("client", move |host| async move {
             let mut config = ClientConfig::new(vec![address().to_string()]);
@@ -202,9 +202,9 @@ async fn check(channel: &Channel, service: &str, seed: Option<u64>) -> Result<i3
         let value = value.parse().expect("ASCII");
         request.metadata_mut().insert("authorization", value);
     }
-    let answer = client.check(request).await;
-    answer
-        .map(|answer| answer.into_inner().status)
+    let response = client.check(request).await;
+    response
+        .map(|response| response.into_inner().status)
         .map_err(|status| status.code())
 }
 
@@ -261,7 +261,7 @@ fn a_websocket_reads_what_its_key_allows() {
         assert_eq!(pong, Message::Pong("?".into()));
         for (seed, status) in [(WRITER, 403), (OUTSIDER, 401)] {
             match open(seed).await {
-                Err(SocketError::Http(answer)) => assert_eq!(answer.status(), status),
+                Err(SocketError::Http(response)) => assert_eq!(response.status(), status),
                 other => panic!("{other:?}"),
             }
         }
@@ -306,8 +306,8 @@ fn a_websocket_is_read_while_much_is_sent_over_it() {
             second.send(sync(0, &[0])).await.expect("it is there");
             second.send(sync(2, &long_text(2))).await
         };
-        let said = host.timeout(MINUTE / 6, saying).await;
-        said.expect("the node reads").expect("it is there");
+        let sent = host.timeout(MINUTE / 6, saying).await;
+        sent.expect("the node reads").expect("it is there");
         let mut document = Document::default();
         while document.length(&"text".into()) < 400_000 {
             let message = second.next().await.expect("a message").expect("a message");
@@ -345,12 +345,12 @@ fn a_page_of_a_listed_site_may_call_the_node() {
                 .header("origin", origin)
                 .header("authorization", format!("Bearer {}", key(seed).reveal()));
             let request = request.body(Empty::<Bytes>::new()).expect("a request");
-            let answer = sender.send_request(request).await.expect("an answer");
-            assert_eq!(answer.status(), status, "{origin} {seed}");
-            let allowed = answer.headers().get("access-control-allow-origin");
+            let response = sender.send_request(request).await.expect("an answer");
+            assert_eq!(response.status(), status, "{origin} {seed}");
+            let allowed = response.headers().get("access-control-allow-origin");
             let is_allowed = allowed.is_some_and(|allowed| allowed == SITE);
             assert_eq!(is_allowed, origin == SITE, "{allowed:?}");
-            let body = answer.into_body().collect().await;
+            let body = response.into_body().collect().await;
             assert!(!body.expect("a body").to_bytes().is_empty());
         }
     });

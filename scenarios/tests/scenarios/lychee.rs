@@ -61,25 +61,25 @@ fn lychee_agrees_with_the_truth_on_what_it_knows() {
     let Some(lychee) = std::env::var_os("HOLDFAST_LYCHEE").map(PathBuf::from) else {
         return skip("the model web, checked by lychee: HOLDFAST_LYCHEE does not name it");
     };
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a folder");
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-    let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
+    let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
     let shape = |addresses| StaticShape {
         pages: 60,
         ..StaticShape::benchmark(addresses)
     };
     let site = runtime.block_on(Loopback::start(&host, 0, 1, shape));
     let site = site.expect("loopback has ports");
-    let truth = site.web.truth_of(0);
-    let score = truth.score(
-        run(&lychee, folder.path(), &site)
+    let expected = site.web.truth_of(0);
+    let score = expected.score(
+        run(&lychee, directory.path(), &site)
             .iter()
             .map(String::as_str),
     );
 
     let missed: BTreeSet<&str> = score.missed.iter().map(String::as_str).collect();
     assert_eq!(missed, BTreeSet::from(MISSED));
-    assert_eq!(score.found.len() + score.missed.len(), truth.faults());
+    assert_eq!(score.found.len() + score.missed.len(), expected.faults());
     let alarms = score.false_alarms.iter();
     let alarms: BTreeSet<&str> = alarms.filter_map(|alarm| alarm.split(' ').next()).collect();
     assert_eq!(alarms, BTreeSet::from(FALSE_ALARMS));
@@ -89,8 +89,8 @@ fn lychee_agrees_with_the_truth_on_what_it_knows() {
 }
 
 /// The targets that lychee calls broken.
-fn run(lychee: &Path, folder: &Path, site: &Loopback) -> Vec<String> {
-    let file = |name: &str| folder.join(name);
+fn run(lychee: &Path, directory: &Path, site: &Loopback) -> Vec<String> {
+    let file = |name: &str| directory.join(name);
     let pages = site.web.origins()[0].pages().join("\n") + "\n";
     std::fs::write(file("pages.txt"), pages).expect("the folder takes files");
     std::fs::write(file("authority.pem"), &site.authority_pem).expect("the folder takes files");

@@ -33,27 +33,27 @@ fn engines_survive_what_befalls_their_machines() {
     if !probe.is_ok_and(|output| output.status.success()) {
         return skip("chaos: nobody may make namespaces here, or `unshare` and `ip` are missing");
     }
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a folder");
     let output = Command::new("unshare")
         .args(NAMESPACES)
         .arg(env!("CARGO_BIN_EXE_chaos"))
         .arg("--engine")
         .arg(engine)
         .arg("--folder")
-        .arg(folder.path())
+        .arg(directory.path())
         .args(["--seconds", "8", "--nodes", "3", "--seed", "3"])
         .output()
         .expect("it starts");
-    let told = String::from_utf8_lossy(&output.stdout);
+    let stdout = String::from_utf8_lossy(&output.stdout);
     assert!(
         output.status.success(),
-        "{told}{}",
+        "{stdout}{}",
         String::from_utf8_lossy(&output.stderr)
     );
-    assert!(told.contains("chaos: PASSED"), "{told}");
-    let counted = told.split("all faults healed: ").nth(1);
+    assert!(stdout.contains("chaos: PASSED"), "{stdout}");
+    let counted = stdout.split("all faults healed: ").nth(1);
     assert!(
         counted.is_some_and(|counts| counts.starts_with(|c: char| c.is_ascii_digit())),
-        "{told}"
+        "{stdout}"
     );
 }

@@ -35,8 +35,8 @@ impl Site {
 
     /// Asks for the target of a case; all that comes until the connection ends or says nothing for a while.
     fn get(&self, case: &str) -> (String, End) {
-        let truth = self.served.web.truth();
-        let mut of_case = truth.iter().filter(|e| e.case == case);
+        let expected = self.served.web.truth();
+        let mut of_case = expected.iter().filter(|e| e.case == case);
         let target = of_case.next().unwrap_or_else(|| panic!("no {case}"));
         let rest = target.target.strip_prefix("http://").expect("plain HTTP");
         let (authority, path) = rest.split_once('/').expect("a path");
@@ -76,7 +76,7 @@ enum End {
 }
 
 #[test]
-fn each_way_of_not_answering_is_seen_on_the_wire() {
+fn each_way_of_not_responding_is_seen_on_the_wire() {
     let site = Site::start();
     site.check("status-404", "HTTP/1.1 404 Not Found\r\n", End::Closed);
     site.check("wall-999", "HTTP/1.1 999 ", End::Closed);

@@ -5,6 +5,7 @@
 
 mod black_box;
 mod cli;
+mod compat;
 mod fast_lane;
 pub mod info;
 pub mod machine;

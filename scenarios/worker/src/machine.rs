@@ -3,6 +3,7 @@
 mod log;
 mod workload;
 
+pub use crate::compat::machine_aliases::*;
 pub use log::{StepLog, abbreviate, mismatch};
 pub use workload::{Stop, Workload};
 
@@ -14,7 +15,7 @@ use holdfast_record::TimelineEvent;
 use holdfast_sim::{
     check::Violation,
     disk::SimDisk,
-    draw::Draws,
+    draw::SeededRng,
     marks::Marks,
     plan::{DiskProfile, FaultPlan},
     trace::Trace,
@@ -24,7 +25,7 @@ use holdfast_sim::{
 #[non_exhaustive]
 pub struct Machine {
     /// The random source of the workload.
-    pub draws: Draws,
+    pub draws: SeededRng,
     /// The disk.
     pub disk: SimDisk,
     /// The number of power losses so far.
@@ -43,7 +44,7 @@ impl Machine {
     /// Creates a machine. If `lane` is given, a timeline is recorded with it as the name of the process.
     pub fn new(
         seed: u64,
-        draws: Draws,
+        rng: SeededRng,
         profile: &DiskProfile,
         marks: &'static [&'static str],
         lane: Option<&str>,
@@ -53,7 +54,7 @@ impl Machine {
             None => Trace::new(seed),
         };
         Machine {
-            draws,
+            draws: rng,
             disk: SimDisk::new(seed, 0, profile),
             cuts: 0,
             now: 0,
@@ -128,16 +129,16 @@ impl Machine {
 }
 
 /// Returns the snapshot bytes of a disk-backed state machine, as they would be sent to another replica.
-pub fn held_bytes(
-    held: &holdfast_replica::HeldFile,
+pub fn snapshot_bytes(
+    image: &holdfast_replica::PinnedFile,
     disk: &mut SimDisk,
 ) -> std::io::Result<Vec<u8>> {
-    use holdfast_replica::HeldPart;
+    use holdfast_replica::PinnedPart;
     let mut sent = Vec::new();
-    for part in held.parts() {
+    for part in image.parts() {
         sent.extend(match part {
-            HeldPart::Bytes(bytes) => bytes.clone(),
-            HeldPart::File(path) => holdfast_host::read_file(disk, path, u64::MAX)?,
+            PinnedPart::Bytes(bytes) => bytes.clone(),
+            PinnedPart::File(path) => holdfast_host::read_file(disk, path, u64::MAX)?,
         });
     }
     Ok(sent)

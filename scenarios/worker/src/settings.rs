@@ -4,7 +4,7 @@
 use holdfast_raft::{Config, Membership};
 use holdfast_replica::{Mutant, Settings};
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     plan::{FaultPlan, SwarmOption},
 };
 
@@ -87,13 +87,13 @@ pub struct Chosen {
 
 /// Returns the settings for a plan's seed.
 pub fn choose(plan: &FaultPlan, mutant: Option<Mutant>) -> Chosen {
-    let mut draws = Draws::new(plan.seed, Domain::Workload, ENTITY);
-    let check_quorum = draws.chance(0.8);
-    let election_timeout = draws.magnitude(150 * MS, 1_000 * MS);
+    let mut rng = SeededRng::new(plan.seed, Domain::Workload, ENTITY);
+    let check_quorum = rng.chance(0.8);
+    let election_timeout = rng.magnitude(150 * MS, 1_000 * MS);
     let voters = (1..=u64::from(plan.nodes - plan.spares)).collect();
     // Some seeds replicate one entry per message, which exposes the interleavings between entries. They need many
     // in-flight messages, or followers would never catch up.
-    let is_narrow = draws.chance(0.3);
+    let is_narrow = rng.chance(0.3);
     let raft = Config {
         id: 1,
         membership: Membership {
@@ -101,31 +101,31 @@ pub fn choose(plan: &FaultPlan, mutant: Option<Mutant>) -> Chosen {
             learners: Vec::new(),
         },
         election_timeout,
-        heartbeat_interval: election_timeout / draws.range(3, 11),
-        max_inflight_messages: draws.magnitude(if is_narrow { 32 } else { 1 }, 256) as usize,
-        max_inflight_bytes: draws.magnitude(1 << 12, 1 << 20),
+        heartbeat_interval: election_timeout / rng.range(3, 11),
+        max_inflight_messages: rng.magnitude(if is_narrow { 32 } else { 1 }, 256) as usize,
+        max_inflight_bytes: rng.magnitude(1 << 12, 1 << 20),
         max_append_bytes: if is_narrow {
             1
         } else {
-            draws.magnitude(1 << 11, 1 << 16)
+            rng.magnitude(1 << 11, 1 << 16)
         },
         max_uncommitted_bytes: 1 << 20,
-        max_apply_bytes: draws.magnitude(256, 1 << 20),
+        max_apply_bytes: rng.magnitude(256, 1 << 20),
         max_pending_reads: 1_000,
-        pre_vote: draws.chance(0.7),
+        pre_vote: rng.chance(0.7),
         check_quorum,
-        lease_reads: check_quorum && draws.chance(0.6),
+        lease_reads: check_quorum && rng.chance(0.6),
         max_clock_drift_ppm: plan.drift_bound_ppm.max(500),
         mutant: mutant.and_then(Mutant::raft),
     };
-    let snapshots = draws.chance(0.7);
+    let snapshots = rng.chance(0.7);
     let snapshot_entries = match snapshots {
-        true => draws.magnitude(20, 2_000),
+        true => rng.magnitude(20, 2_000),
         false => 1_000_000,
     };
     // With small chunks and a small window, a transfer over a slow link would outlast the run.
-    let snapshot_chunk_bytes = draws.magnitude(256, 10_000);
-    let snapshot_window = snapshot_chunk_bytes * draws.range(4, 17);
+    let snapshot_chunk_bytes = rng.magnitude(256, 10_000);
+    let snapshot_window = snapshot_chunk_bytes * rng.range(4, 17);
     let chosen = Chosen {
         settings: Settings {
             raft,
@@ -134,20 +134,20 @@ pub fn choose(plan: &FaultPlan, mutant: Option<Mutant>) -> Chosen {
             request_timeout: 2_000 * MS,
             snapshot_entries,
             snapshot_bytes: 1 << 30,
-            keep_entries: draws.magnitude(1, 500),
-            hold_bytes: draws.magnitude(1 << 10, 1 << 17),
+            keep_entries: rng.magnitude(1, 500),
+            hold_bytes: rng.magnitude(1 << 10, 1 << 17),
             snapshot_retry: 500 * MS,
             snapshot_window,
             mutant,
         },
         snapshot_chunk_bytes: snapshot_chunk_bytes as usize,
-        segment_bytes: draws.magnitude(1 << 10, 1 << 18),
-        clients: draws.range(8, 17) as u32,
-        keys: draws.magnitude(2, 32) as u32,
-        sessions: *draws.pick(&[0.0, 0.5, 1.0]),
-        transfers_every: draws
+        segment_bytes: rng.magnitude(1 << 10, 1 << 18),
+        clients: rng.range(8, 17) as u32,
+        keys: rng.magnitude(2, 32) as u32,
+        sessions: *rng.pick(&[0.0, 0.5, 1.0]),
+        transfers_every: rng
             .chance(0.4)
-            .then(|| draws.magnitude(300 * MS, 10_000 * MS)),
+            .then(|| rng.magnitude(300 * MS, 10_000 * MS)),
         lengths: Lengths::SHORT,
         rest_after: rest_after(plan),
         transactions: false,
@@ -158,9 +158,9 @@ pub fn choose(plan: &FaultPlan, mutant: Option<Mutant>) -> Chosen {
         .network
         .bytes_per_second
         .is_none_or(|rate| rate >= WIDE_LINK);
-    let mut draws = Draws::new(plan.seed, Domain::Workload, LENGTHS);
-    let chosen = match is_wide && draws.chance(LONG) {
-        true => with_long_values(chosen, &mut draws),
+    let mut rng = SeededRng::new(plan.seed, Domain::Workload, LENGTHS);
+    let chosen = match is_wide && rng.chance(LONG) {
+        true => with_long_values(chosen, &mut rng),
         false => chosen,
     };
     let chosen = with_swarm_options(chosen, plan);
@@ -189,10 +189,10 @@ fn with_swarm_options(mut chosen: Chosen, plan: &FaultPlan) -> Chosen {
 
 /// Replaces about half of the limits with random values close to the smallest that work.
 fn draw_tiny_limits(chosen: &mut Chosen, seed: u64) {
-    let mut draws = Draws::new(seed, Domain::Workload, TINY);
-    let mut tiny = |usual: u64, least: u64, most: u64| {
-        let drawn = draws.magnitude(least, most);
-        if draws.chance(0.5) { drawn } else { usual }
+    let mut rng = SeededRng::new(seed, Domain::Workload, TINY);
+    let mut tiny = |usual: u64, min: u64, max: u64| {
+        let drawn = rng.magnitude(min, max);
+        if rng.chance(0.5) { drawn } else { usual }
     };
     let settings = &mut chosen.settings;
     let raft = &mut settings.raft;
@@ -222,11 +222,11 @@ fn with_low_limits(mut chosen: Chosen) -> Chosen {
 }
 
 fn with_transactions(chosen: Chosen, seed: u64) -> Chosen {
-    let mut draws = Draws::new(seed, Domain::Workload, TRANSACTIONS);
-    match draws.chance(TRANSACTING) {
+    let mut rng = SeededRng::new(seed, Domain::Workload, TRANSACTIONS);
+    match rng.chance(TRANSACTING) {
         true => Chosen {
             transactions: true,
-            watch_limit: draws.magnitude(2, WATCH_LIMIT as u64) as usize,
+            watch_limit: rng.magnitude(2, WATCH_LIMIT as u64) as usize,
             ..chosen
         },
         false => chosen,
@@ -236,25 +236,25 @@ fn with_transactions(chosen: Chosen, seed: u64) -> Chosen {
 /// Returns a very short idle time, if any. Clients never pause for more than a few heartbeats, so the group must
 /// quiesce between two requests.
 fn rest_after(plan: &FaultPlan) -> Option<u64> {
-    let mut draws = Draws::new(plan.seed, Domain::Workload, REST);
-    let is_so = draws.chance(RESTING) && !plan.upgrade;
-    is_so.then(|| draws.magnitude(MS / 10, 20 * MS))
+    let mut rng = SeededRng::new(plan.seed, Domain::Workload, REST);
+    let is_so = rng.chance(RESTING) && !plan.upgrade;
+    is_so.then(|| rng.magnitude(MS / 10, 20 * MS))
 }
 
 /// Scales up the log, message and snapshot sizes for long values. With chunks sized for short values, a snapshot
 /// transfer would outlast the run.
-fn with_long_values(mut chosen: Chosen, draws: &mut Draws) -> Chosen {
+fn with_long_values(mut chosen: Chosen, rng: &mut SeededRng) -> Chosen {
     let raft = &mut chosen.settings.raft;
     if raft.max_append_bytes > 1 {
-        raft.max_append_bytes = draws.magnitude(1 << 11, 1 << 20);
+        raft.max_append_bytes = rng.magnitude(1 << 11, 1 << 20);
     }
-    raft.max_inflight_bytes = draws.magnitude(1 << 16, 8 << 20);
+    raft.max_inflight_bytes = rng.magnitude(1 << 16, 8 << 20);
     raft.max_uncommitted_bytes = 8 << 20;
     chosen.settings.max_command_bytes = 2 << 20;
-    chosen.settings.hold_bytes = draws.magnitude(1 << 10, 8 << 20);
-    chosen.snapshot_chunk_bytes = draws.magnitude(1 << 14, 1 << 20) as usize;
-    chosen.settings.snapshot_window = chosen.snapshot_chunk_bytes as u64 * draws.range(4, 17);
-    chosen.segment_bytes = draws.magnitude(1 << 16, 64 << 20);
+    chosen.settings.hold_bytes = rng.magnitude(1 << 10, 8 << 20);
+    chosen.snapshot_chunk_bytes = rng.magnitude(1 << 14, 1 << 20) as usize;
+    chosen.settings.snapshot_window = chosen.snapshot_chunk_bytes as u64 * rng.range(4, 17);
+    chosen.segment_bytes = rng.magnitude(1 << 16, 64 << 20);
     chosen.lengths = Lengths::LONG;
     chosen
 }

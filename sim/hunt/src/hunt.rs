@@ -52,8 +52,11 @@ where
 {
     if let Some(file) = std::env::var_os(PLAN) {
         let plan = FaultPlan::load(file.as_ref()).unwrap_or_else(|error| panic!("{PLAN}: {error}"));
-        let (of, here) = (&plan.scenario, &menu.scenario);
-        assert_eq!(of, here, "{PLAN}: the plan belongs to a different scenario");
+        let (of, current) = (&plan.scenario, &menu.scenario);
+        assert_eq!(
+            of, current,
+            "{PLAN}: the plan belongs to a different scenario"
+        );
         return replay(&plan, scenario);
     }
     assert!(

@@ -6,6 +6,7 @@
 //! remain as a layer over `holdfast-runner`, and need the flag `--cfg=madsim`.
 #![allow(deprecated, reason = "the deprecated items use each other")]
 
+mod compat;
 pub mod history;
 mod hunt;
 mod log;

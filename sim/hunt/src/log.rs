@@ -35,12 +35,18 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Log<T> {
         let directory = format!("/{name}");
         let opened = host.blocking(move |disk| {
             let mut records = Vec::new();
-            let log =
-                holdfast_log::Log::open(disk, Path::new(&directory), OPTIONS, 1, 0, &mut |one| {
+            let log = holdfast_log::Log::open(
+                disk,
+                Path::new(&directory),
+                OPTIONS,
+                1,
+                0,
+                &mut |record| {
                     records.push(
-                        postcard::from_bytes(one.payload).expect("this log wrote the record"),
+                        postcard::from_bytes(record.payload).expect("this log wrote the record"),
                     );
-                });
+                },
+            );
             log.map(|(log, _)| (log, records))
         });
         match opened.await {

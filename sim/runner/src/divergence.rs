@@ -19,20 +19,21 @@ pub struct Divergence {
 
 impl Divergence {
     /// Compares two runs that have timelines.
-    pub(crate) fn between(one: &Run, other: &Run) -> Option<Divergence> {
-        let mut divergence = Divergence::of_outcome(one.record.seed);
-        if compared_events(&one.timeline).eq(compared_events(&other.timeline)) {
-            let is_same = one.record.trace_hash == other.record.trace_hash;
+    pub(crate) fn between(left: &Run, other: &Run) -> Option<Divergence> {
+        let mut divergence = Divergence::of_outcome(left.record.seed);
+        if compared_events(&left.timeline).eq(compared_events(&other.timeline)) {
+            let is_same = left.record.trace_hash == other.record.trace_hash;
             return (!is_same).then_some(divergence);
         }
 
         // The end of a call is not known when it starts, so only what has happened by then is compared.
-        let [one, other] = [one, other].map(|run| lines(&run.timeline));
-        let index = one.iter().zip(&other).take_while(|(a, b)| a == b).count();
+        let [left, other] = [left, other].map(|run| lines(&run.timeline));
+        let index = left.iter().zip(&other).take_while(|(a, b)| a == b).count();
         let next = |lines: &[String]| lines.get(index).cloned();
-        divergence.common = one[index.saturating_sub(CONTEXT)..index].to_vec();
-        divergence.next = (one != other).then(|| {
-            [next(&one), next(&other)].map(|line| line.unwrap_or_else(|| "the run ends".to_owned()))
+        divergence.common = left[index.saturating_sub(CONTEXT)..index].to_vec();
+        divergence.next = (left != other).then(|| {
+            [next(&left), next(&other)]
+                .map(|line| line.unwrap_or_else(|| "the run ends".to_owned()))
         });
         Some(divergence)
     }
@@ -109,7 +110,7 @@ impl fmt::Display for Divergence {
             writeln!(f, "  both:   {line}")?;
         }
         match &self.next {
-            Some([one, other]) => writeln!(f, "  first:  {one}\n  second: {other}")?,
+            Some([left, other]) => writeln!(f, "  first:  {left}\n  second: {other}")?,
             None => writeln!(
                 f,
                 "  in the contents of a message or file, or in their outcome"

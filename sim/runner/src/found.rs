@@ -80,14 +80,14 @@ impl Found {
     }
 
     fn file(&self) -> String {
-        let kept = |c: char| {
+        let sanitize = |c: char| {
             if c.is_alphanumeric() || c == '-' || c == '_' {
                 c
             } else {
                 '-'
             }
         };
-        let name: String = self.plan.scenario.chars().map(kept).collect();
+        let name: String = self.plan.scenario.chars().map(sanitize).collect();
         format!("{name}.json")
     }
 
@@ -119,9 +119,9 @@ impl fmt::Display for Found {
 fn network(plan: &FaultPlan) -> String {
     let network = &plan.network;
     let mut text = String::new();
-    for (share, what) in [(network.loss, "lost"), (network.duplication, "doubled")] {
+    for (share, label) in [(network.loss, "lost"), (network.duplication, "doubled")] {
         if share > 0.0 {
-            text += &format!(", {:.1} % of messages {what}", share * 100.0);
+            text += &format!(", {:.1} % of messages {label}", share * 100.0);
         }
     }
     if network.order == PacketOrder::Independent {

@@ -96,9 +96,10 @@ pub trait Runner: Sync {
     /// # Errors
     /// [`RunError::Diverged`] names the first event at which the runs differ.
     fn run_twice(&self, plan: &Plan) -> Result<Run, RunError> {
-        let one = self.run(plan, Detail::Timeline)?;
+        let first = self.run(plan, Detail::Timeline)?;
         let other = self.run(plan, Detail::Timeline)?;
-        Divergence::between(&one, &other).map_or(Ok(one), |it| Err(RunError::Diverged(it)))
+        Divergence::between(&first, &other)
+            .map_or(Ok(first), |divergence| Err(RunError::Diverged(divergence)))
     }
 
     /// Runs a plan once. Returns its failure, if it has one, without shrinking.

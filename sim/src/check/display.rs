@@ -1,6 +1,6 @@
 //! Formats operations for reports.
 
-use super::kv::{Answer, Body, Call, Found, Operation};
+use super::kv::{Body, Call, Found, Operation, Response};
 use std::fmt;
 
 impl fmt::Display for Call {
@@ -31,7 +31,7 @@ impl fmt::Display for Found {
     }
 }
 
-impl fmt::Display for Answer {
+impl fmt::Display for Response {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.body {
             Body::Put => write!(f, "done")?,
@@ -56,7 +56,7 @@ impl fmt::Display for Operation {
         let (client, called) = (self.client + 1, seconds(self.called));
         write!(f, "client {client} at {called:.6} s: {}", self.call)?;
         match &self.returned {
-            Some((at, answer)) => write!(f, " -> {answer} at {:.6} s", seconds(*at)),
+            Some((at, response)) => write!(f, " -> {response} at {:.6} s", seconds(*at)),
             None => write!(f, ", no response"),
         }
     }

@@ -23,8 +23,8 @@ pub fn explained(history: &[Operation], changes: &[Change]) -> Result<(), Violat
                 writes.insert(*value, operation);
             }
             Call::Delete { key } => match &operation.returned {
-                Some((_, answer)) if answer.body == Body::Deleted(true) => {
-                    removals.insert(answer.revision, *key);
+                Some((_, response)) if response.body == Body::Deleted(true) => {
+                    removals.insert(response.revision, *key);
                 }
                 Some(_) => {}
                 None => *unknown.entry(*key).or_default() += 1,
@@ -59,23 +59,23 @@ fn may_have_written(operation: &Operation, change: &Change) -> bool {
             .puts()
             .any(|put| (put.0, Some(put.1)) == (change.key, change.value)),
     };
-    let answer = operation.returned.as_ref().map(|(_, answer)| answer);
-    let fits = answer.is_none_or(|answer| {
-        answer.body != Body::CompareAndSet(false) && answer.revision == change.revision
+    let response = operation.returned.as_ref().map(|(_, response)| response);
+    let fits = response.is_none_or(|response| {
+        response.body != Body::CompareAndSet(false) && response.revision == change.revision
     });
     is_of_key && fits
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{super::kv::Answer, *};
+    use super::{super::kv::Response, *};
 
     fn operation(called: u64, call: Call, revision: u64, body: Body) -> Operation {
         Operation {
             client: 0,
             called,
             call,
-            returned: Some((called + 1, Answer { revision, body })),
+            returned: Some((called + 1, Response { revision, body })),
         }
     }
 
@@ -113,14 +113,14 @@ mod tests {
             value: None,
         };
         let history = [put(0, 1, 10, 2), cas(true), lost(1)];
-        let whole = [change(2, 1, 10), change(3, 1, 30), removed(4, 1)];
-        assert_eq!(explained(&history, &whole), Ok(()));
-        assert_eq!(explained(&history, &whole[..1]), Ok(()));
-        let refused = [put(0, 1, 10, 2), cas(false), lost(1)];
+        let all_changes = [change(2, 1, 10), change(3, 1, 30), removed(4, 1)];
+        assert_eq!(explained(&history, &all_changes), Ok(()));
+        assert_eq!(explained(&history, &all_changes[..1]), Ok(()));
+        let rejected = [put(0, 1, 10, 2), cas(false), lost(1)];
         for (history, changes) in [
-            (&refused[..], &whole[..]),
-            (&history[1..], &whole[..]),
-            (&history[..2], &whole[..]),
+            (&rejected[..], &all_changes[..]),
+            (&history[1..], &all_changes[..]),
+            (&history[..2], &all_changes[..]),
             (&history[..], &[change(2, 2, 10)][..]),
             (&history[..], &[change(9, 1, 10)][..]),
             (&history[..], &[removed(4, 1), removed(5, 1)][..]),

@@ -12,6 +12,8 @@ use super::{
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap};
 
+pub use crate::compat::kv_aliases::*;
+
 /// A workload key, identified by number.
 pub type Key = u32;
 /// A value. Every write in a history uses a unique one.
@@ -90,7 +92,7 @@ impl Call {
 
 /// A response to a client.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Answer {
+pub struct Response {
     /// The store revision at which the operation took effect.
     pub revision: Revision,
     /// The call-specific result.
@@ -132,7 +134,7 @@ pub struct Operation {
     pub call: Call,
     /// The completion time and the response, or `None` if the outcome is indeterminate. Operations that definitely
     /// failed are omitted from the history.
-    pub returned: Option<(u64, Answer)>,
+    pub returned: Option<(u64, Response)>,
 }
 
 /// A change in the committed log: its revision and the key's new value (`None` if deleted).
@@ -151,11 +153,11 @@ pub fn witness(history: &[Operation], changes: &[Change]) -> Result<(), Violatio
     exactly_once(changes)?;
     let log = Log::new(changes);
     for operation in history {
-        let Some((at, answer)) = &operation.returned else {
+        let Some((at, response)) = &operation.returned else {
             continue;
         };
-        if let Err(why) = log.explains(&operation.call, answer) {
-            return Err(Violation::new("witness", format!("{operation}: {why}")).when(*at));
+        if let Err(reason) = log.explains(&operation.call, response) {
+            return Err(Violation::new("witness", format!("{operation}: {reason}")).when(*at));
         }
     }
     real_time(history)
@@ -217,7 +219,10 @@ fn real_time(history: &[Operation]) -> Result<(), Violation> {
 
 fn changed(operation: &Operation) -> bool {
     matches!(
-        operation.returned.as_ref().map(|(_, answer)| &answer.body),
+        operation
+            .returned
+            .as_ref()
+            .map(|(_, response)| &response.body),
         Some(Body::Put | Body::Deleted(true) | Body::CompareAndSet(true))
     )
 }
@@ -278,31 +283,33 @@ impl<'a> Log<'a> {
         }
     }
 
-    fn explains(&self, call: &Call, answer: &Answer) -> Result<(), String> {
-        if answer.revision > self.last {
+    fn explains(&self, call: &Call, response: &Response) -> Result<(), String> {
+        if response.revision > self.last {
             return Err(format!("the log ends at revision {}", self.last));
         }
-        let before = answer.revision.saturating_sub(1);
-        match (call, &answer.body) {
+        let before = response.revision.saturating_sub(1);
+        match (call, &response.body) {
             (Call::Put { key, value }, Body::Put) => {
-                self.expect_change(answer.revision, *key, Some(*value))
+                self.expect_change(response.revision, *key, Some(*value))
             }
             (Call::PutMany { .. }, Body::Put) => {
                 let change = |(key, value)| Change {
-                    revision: answer.revision,
+                    revision: response.revision,
                     key,
                     value: Some(value),
                 };
                 let expected: Vec<Change> = call.puts().map(change).collect();
-                self.expect_changes(answer.revision, &expected)
+                self.expect_changes(response.revision, &expected)
             }
             (Call::Delete { key }, Body::Deleted(true)) => {
-                self.expect_change(answer.revision, *key, None)
+                self.expect_change(response.revision, *key, None)
             }
-            (Call::Delete { key }, Body::Deleted(false)) => match self.at(*key, answer.revision) {
-                None => Ok(()),
-                Some(found) => Err(format!("the log has {found:?}")),
-            },
+            (Call::Delete { key }, Body::Deleted(false)) => {
+                match self.at(*key, response.revision) {
+                    None => Ok(()),
+                    Some(found) => Err(format!("the log has {found:?}")),
+                }
+            }
             (
                 Call::CompareAndSet {
                     key,
@@ -311,7 +318,7 @@ impl<'a> Log<'a> {
                 },
                 Body::CompareAndSet(true),
             ) => {
-                self.expect_change(answer.revision, *key, Some(*value))?;
+                self.expect_change(response.revision, *key, Some(*value))?;
                 let found = self.at(*key, before).map_or(0, |f| f.modified);
                 if found == *expected {
                     Ok(())
@@ -320,7 +327,7 @@ impl<'a> Log<'a> {
                 }
             }
             (Call::CompareAndSet { key, expected, .. }, Body::CompareAndSet(false)) => {
-                let found = self.at(*key, answer.revision).map_or(0, |f| f.modified);
+                let found = self.at(*key, response.revision).map_or(0, |f| f.modified);
                 if found == *expected {
                     Err("the comparison should have succeeded".into())
                 } else {
@@ -328,10 +335,10 @@ impl<'a> Log<'a> {
                 }
             }
             (Call::Get { key }, Body::Read(found)) => {
-                self.expect_read(*key, *key + 1, answer.revision, found)
+                self.expect_read(*key, *key + 1, response.revision, found)
             }
             (Call::Range { from, to }, Body::Read(found)) => {
-                self.expect_read(*from, *to, answer.revision, found)
+                self.expect_read(*from, *to, response.revision, found)
             }
             _ => Err("the response does not match the request type".into()),
         }
@@ -419,8 +426,8 @@ pub fn linearizable(history: &[Operation]) -> Result<(), Violation> {
 fn first_seen(history: &[Operation]) -> HashMap<Value, (u64, Revision)> {
     let mut seen: HashMap<Value, (u64, Revision)> = HashMap::new();
     for operation in history {
-        if let Some((at, answer)) = &operation.returned
-            && let Body::Read(found) = &answer.body
+        if let Some((at, response)) = &operation.returned
+            && let Body::Read(found) = &response.body
         {
             for f in found {
                 let first = seen.entry(f.value).or_insert((*at, f.modified));
@@ -483,12 +490,12 @@ fn push(
     call: KeyCall,
     operation: &Operation,
 ) {
-    let returned = operation.returned.as_ref().map(|(at, answer)| {
-        let outcome = match &answer.body {
+    let returned = operation.returned.as_ref().map(|(at, response)| {
+        let outcome = match &response.body {
             Body::Put => KeyOutcome::Written,
             Body::Deleted(found) => KeyOutcome::Deleted(*found),
             Body::CompareAndSet(true) => KeyOutcome::Written,
-            Body::CompareAndSet(false) => KeyOutcome::Refused,
+            Body::CompareAndSet(false) => KeyOutcome::Rejected,
             Body::Read(found) => KeyOutcome::Read(
                 found
                     .iter()
@@ -496,7 +503,7 @@ fn push(
                     .map(|f| (f.value, f.modified)),
             ),
         };
-        let revision = answer.revision;
+        let revision = response.revision;
         (*at, KeyReturn { revision, outcome })
     });
     // A read without a response carries no information.
@@ -535,7 +542,7 @@ struct KeyReturn {
 enum KeyOutcome {
     Read(Option<(Value, Revision)>),
     Written,
-    Refused,
+    Rejected,
     Deleted(bool),
 }
 
@@ -543,12 +550,12 @@ enum KeyOutcome {
 const NEVER_SEEN: Value = 0;
 
 /// The value and the revision that wrote it. The revision is not yet known for a write without a response.
-type Held = Option<(Value, Option<Revision>)>;
+type Stored = Option<(Value, Option<Revision>)>;
 
 /// A key's value, and the revision of the last operation that got a response.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct KeyState {
-    held: Held,
+    stored: Stored,
     revision: Revision,
 }
 
@@ -559,7 +566,7 @@ impl Model for OneKey {
 
     fn initial(&self) -> KeyState {
         KeyState {
-            held: None,
+            stored: None,
             revision: 0,
         }
     }
@@ -576,8 +583,8 @@ impl Model for OneKey {
         }
         let outcome = returned.map(|returned| &returned.outcome);
         let is_newer = revision > state.revision;
-        let held = step_held(&state.held, call, outcome, revision, is_newer)?;
-        Some(KeyState { held, revision })
+        let stored = step_stored(&state.stored, call, outcome, revision, is_newer)?;
+        Some(KeyState { stored, revision })
     }
 
     fn rank(&self, returned: &KeyReturn) -> u64 {
@@ -594,13 +601,13 @@ impl Model for OneKey {
 }
 
 /// Returns the key's value after an operation at `revision`, which is at least that of the previous operation.
-fn step_held(
-    state: &Held,
+fn step_stored(
+    state: &Stored,
     call: &KeyCall,
     returned: Option<&KeyOutcome>,
     revision: Revision,
     is_newer: bool,
-) -> Option<Held> {
+) -> Option<Stored> {
     // An unknown revision may or may not match the expected one.
     let may_match = |expected: Revision| match state {
         None => expected == 0,
@@ -614,8 +621,8 @@ fn step_held(
     match (call, returned) {
         (KeyCall::Get, Some(KeyOutcome::Read(None))) => state.is_none().then_some(None),
         (KeyCall::Get, Some(KeyOutcome::Read(Some((value, modified))))) => {
-            let (held, known) = (*state)?;
-            let fits = held == *value
+            let (stored, known) = (*state)?;
+            let fits = stored == *value
                 && known.is_none_or(|known| known == *modified)
                 && *modified <= revision;
             fits.then_some(Some((*value, Some(*modified))))
@@ -631,7 +638,7 @@ fn step_held(
         (KeyCall::Cas(expected, value), Some(KeyOutcome::Written)) => {
             (may_match(*expected) && is_newer).then_some(Some((*value, Some(revision))))
         }
-        (KeyCall::Cas(expected, _), Some(KeyOutcome::Refused)) => {
+        (KeyCall::Cas(expected, _), Some(KeyOutcome::Rejected)) => {
             may_differ(*expected).then_some(*state)
         }
         // The case where it had no effect is covered by never linearizing it.
@@ -688,7 +695,7 @@ mod tests {
             client: 0,
             called,
             call,
-            returned: Some((returned, Answer { revision, body })),
+            returned: Some((returned, Response { revision, body })),
         }
     }
 
@@ -755,7 +762,7 @@ mod tests {
     }
 
     #[test]
-    fn a_write_that_was_carried_out_twice_is_found() {
+    fn a_write_that_was_executed_twice_is_found() {
         let history = [put(0, 1, 10, 2)];
         let changes = [change(2, 1, 10), change(3, 1, 10)];
         let seen = witness(&history, &changes).expect_err("twice");
@@ -788,8 +795,8 @@ mod tests {
             complete_before: 5,
         };
         assert_eq!(watches(&[watch(&[0, 1, 2])], &changes), Ok(()));
-        for wrong in [&[0, 2][..], &[0, 1, 1, 2], &[1, 0, 2], &[0, 1]] {
-            assert!(watches(&[watch(wrong)], &changes).is_err(), "{wrong:?}");
+        for invalid in [&[0, 2][..], &[0, 1, 1, 2], &[1, 0, 2], &[0, 1]] {
+            assert!(watches(&[watch(invalid)], &changes).is_err(), "{invalid:?}");
         }
     }
 }

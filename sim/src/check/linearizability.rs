@@ -114,15 +114,15 @@ const HEAD: usize = 0;
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Pass {
     Reads,
-    Answered,
+    Completed,
     Unheard,
 }
 
 impl Pass {
     fn next(self) -> Option<Pass> {
         match self {
-            Pass::Reads => Some(Pass::Answered),
-            Pass::Answered => Some(Pass::Unheard),
+            Pass::Reads => Some(Pass::Completed),
+            Pass::Completed => Some(Pass::Unheard),
             Pass::Unheard => None,
         }
     }
@@ -180,9 +180,9 @@ impl<'a, M: Model> Search<'a, M> {
         let mut returned = 0;
         let mut steps = 0;
         let mut state = self.model.initial();
-        let mut taken = Taken::default();
+        let mut linearized = OperationSet::default();
         // Configurations already explored without success. Those on the stack cannot recur deeper in the search.
-        let mut failed: HashSet<(Taken, M::State), BuildHasherDefault<WordHasher>> =
+        let mut failed: HashSet<(OperationSet, M::State), BuildHasherDefault<WordHasher>> =
             HashSet::default();
         let mut stack: Vec<(usize, M::State)> = Vec::new();
         let (mut longest, mut stuck): (Vec<usize>, _) = (Vec::new(), None);
@@ -208,8 +208,8 @@ impl<'a, M: Model> Search<'a, M> {
                     pass != Pass::Unheard || !self.is_detour(&stack, &state, after)
                 });
                 if let Some(after) = after {
-                    taken.toggle(event.operation);
-                    if !failed.contains(&(taken, after.clone())) {
+                    linearized.toggle(event.operation);
+                    if !failed.contains(&(linearized, after.clone())) {
                         stack.push((event.operation, std::mem::replace(&mut state, after)));
                         self.lift(event.operation);
                         returned += usize::from(operation.returned.is_some());
@@ -217,7 +217,7 @@ impl<'a, M: Model> Search<'a, M> {
                         pass = Pass::Reads;
                         continue;
                     }
-                    taken.toggle(event.operation);
+                    linearized.toggle(event.operation);
                 }
                 at = self.next[at];
                 continue;
@@ -243,9 +243,9 @@ impl<'a, M: Model> Search<'a, M> {
                 let is_choice = !self.is_read(operation);
                 let after = std::mem::replace(&mut state, before);
                 if is_choice {
-                    failed.insert((taken, after));
+                    failed.insert((linearized, after));
                 }
-                taken.toggle(operation);
+                linearized.toggle(operation);
                 returned -= usize::from(self.history[operation].returned.is_some());
                 self.put_back(operation);
                 if is_choice {
@@ -255,7 +255,7 @@ impl<'a, M: Model> Search<'a, M> {
             common = common.min(stack.len());
             at = self.next[self.positions[operation].0];
             pass = match self.history[operation].returned {
-                Some(_) => Pass::Answered,
+                Some(_) => Pass::Completed,
                 None => Pass::Unheard,
             };
         }
@@ -276,7 +276,7 @@ impl<'a, M: Model> Search<'a, M> {
                 let lowest = self.ranks.first_key_value().map(|(rank, _)| *rank);
                 let is_due = match pass {
                     Pass::Reads => self.is_read(self.events[position].operation),
-                    Pass::Answered => true,
+                    Pass::Completed => true,
                     Pass::Unheard => false,
                 };
                 is_due && lowest == Some(self.model.rank(returned))
@@ -343,9 +343,9 @@ impl<'a, M: Model> Search<'a, M> {
 
 /// A set of operations, stored as the XOR of a random 128-bit number for each. Two sets that occur in a search practically never collide.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-struct Taken(u128);
+struct OperationSet(u128);
 
-impl Taken {
+impl OperationSet {
     /// Adds an operation to the set, or removes it.
     fn toggle(&mut self, i: usize) {
         let (low, high) = (scatter(i as u64), scatter(!(i as u64)));
@@ -353,7 +353,7 @@ impl Taken {
     }
 }
 
-impl Hash for Taken {
+impl Hash for OperationSet {
     fn hash<H: Hasher>(&self, state: &mut H) {
         state.write_u64(self.0 as u64);
     }

@@ -104,9 +104,9 @@ impl RaftChecker {
             if at >= self.entries.len() {
                 self.entries.resize_with(at + 1, Vec::new);
             }
-            let here = &mut self.entries[at];
-            let Some(seen) = here.iter_mut().find(|seen| seen.term == entry.term) else {
-                here.push(Seen {
+            let at_index = &mut self.entries[at];
+            let Some(seen) = at_index.iter_mut().find(|seen| seen.term == entry.term) else {
+                at_index.push(Seen {
                     term: entry.term,
                     payload: entry.payload.clone(),
                     before: previous,
@@ -328,6 +328,6 @@ pub fn acknowledged_prefix(
 }
 
 /// Compares two payloads. Replicas in one simulation usually share the buffer, so pointer equality is tried first.
-fn is_same(one: &Bytes, other: &Bytes) -> bool {
-    (one.as_ptr() == other.as_ptr() && one.len() == other.len()) || one == other
+fn is_same(left: &Bytes, other: &Bytes) -> bool {
+    (left.as_ptr() == other.as_ptr() && left.len() == other.len()) || left == other
 }

@@ -116,11 +116,11 @@ struct Peer {
 struct Due {
     node: u32,
     from: u32,
-    what: What,
+    kind: QueryKind,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum What {
+enum QueryKind {
     Put {
         target: Id,
         version: Version,
@@ -214,11 +214,11 @@ impl Registers {
 
     /// Clears a node's state when it starts or restarts.
     pub fn began(&mut self, node: u32) {
-        let here = (node, Id::ZERO)..=(node, Id::MAX);
-        let given = (node, 0, 0)..=(node, u32::MAX, u64::MAX);
-        clear(&mut self.items, here.clone());
-        clear(&mut self.torrents, here);
-        clear(&mut self.tokens, given);
+        let node_range = (node, Id::ZERO)..=(node, Id::MAX);
+        let token_range = (node, 0, 0)..=(node, u32::MAX, u64::MAX);
+        clear(&mut self.items, node_range.clone());
+        clear(&mut self.torrents, node_range);
+        clear(&mut self.tokens, token_range);
     }
 
     /// Returns the item that `node` stores under `target`, if any.
@@ -244,12 +244,12 @@ impl Registers {
         self.touched = None;
         match self.due.take() {
             None => Ok(()),
-            Some(Due { from, what, .. }) => {
-                let writes = matches!(what, What::Put { .. } | What::Announce { .. });
+            Some(Due { from, kind, .. }) => {
+                let writes = matches!(kind, QueryKind::Put { .. } | QueryKind::Announce { .. });
                 match writes {
                     true => broken(
                         "unanswered",
-                        format!("node {from} got no response to {what:?}"),
+                        format!("node {from} got no response to {kind:?}"),
                     ),
                     false => Ok(()),
                 }
@@ -258,17 +258,17 @@ impl Registers {
     }
 
     /// Records that a query from `from` reached `node`.
-    pub fn asked(
+    pub fn record_query(
         &mut self,
         at: u64,
         node: u32,
         (from, source): (u32, SocketAddrV4),
         query: &Query<'_>,
     ) {
-        let what = match query.call {
+        let kind = match query.call {
             Call::Put(put) => {
                 let target = target_of(&put);
-                What::Put {
+                QueryKind::Put {
                     target,
                     version: Version::of_put(&put),
                     cas: put.mutable.and_then(|mutable| mutable.cas),
@@ -291,7 +291,7 @@ impl Registers {
                     is_seed,
                     expires: at + self.peer_lifetime,
                 };
-                What::Announce {
+                QueryKind::Announce {
                     info_hash,
                     peer,
                     is_granted: self.is_granted(at, node, from, info_hash, token),
@@ -299,7 +299,7 @@ impl Registers {
             }
             Call::Get {
                 target, sequence, ..
-            } => What::Get {
+            } => QueryKind::Get {
                 target,
                 known: sequence,
             },
@@ -308,23 +308,23 @@ impl Registers {
                 no_seeds,
                 scrape,
                 ..
-            } => What::GetPeers {
+            } => QueryKind::GetPeers {
                 info_hash,
                 no_seeds,
                 scrape,
             },
-            Call::SampleInfohashes { .. } => What::Sample,
+            Call::SampleInfohashes { .. } => QueryKind::Sample,
             Call::Ping | Call::FindNode { .. } | Call::Unknown { .. } => return,
         };
-        self.due = Some(Due { node, from, what });
+        self.due = Some(Due { node, from, kind });
     }
 
     fn is_granted(&mut self, at: u64, node: u32, from: u32, target: Id, token: &[u8]) -> bool {
         let name = (node, from, word(&[target.as_bytes(), token]));
         let period = at / TOKEN_PERIOD;
         match self.tokens.get(&name) {
-            Some(given) if *given == period => true,
-            Some(given) if given + 1 == period => {
+            Some(issued) if *issued == period => true,
+            Some(issued) if issued + 1 == period => {
                 self.seen.old_tokens += 1;
                 true
             }
@@ -348,7 +348,7 @@ impl Registers {
 
     /// Checks a node's response to the query it just received. Returns whether the node accepted one of its tokens and
     /// stored something. That verifies the sender's address, since the token was sent there.
-    pub fn answered(
+    pub fn check_response(
         &mut self,
         at: u64,
         node: u32,
@@ -358,20 +358,20 @@ impl Registers {
         let Some(due) = self.due.take().filter(|due| due.node == node) else {
             return Ok(false);
         };
-        let refused = match &message.body {
+        let rejection = match &message.body {
             Body::Error(error) => Some(error.code),
             _ => None,
         };
-        match (due.what, &message.body) {
-            (What::Put { .. } | What::Announce { .. }, _) => {
-                self.check_write(at, &due, refused)?;
-                Ok(refused.is_none())
+        match (due.kind, &message.body) {
+            (QueryKind::Put { .. } | QueryKind::Announce { .. }, _) => {
+                self.check_write(at, &due, rejection)?;
+                Ok(rejection.is_none())
             }
             (_, Body::Reply(reply)) => {
                 self.check_reply(at, &due, datagram, reply)?;
                 Ok(false)
             }
-            (what, _) => broken("answers", format!("{what:?} was rejected: {refused:?}")),
+            (kind, _) => broken("answers", format!("{kind:?} was rejected: {rejection:?}")),
         }
     }
 
@@ -379,25 +379,25 @@ impl Registers {
         &mut self,
         at: u64,
         due: &Due,
-        refused: Option<ErrorCode>,
+        rejection: Option<ErrorCode>,
     ) -> Result<(), Broken> {
-        let (is_granted, of) = match due.what {
-            What::Put {
+        let (is_granted, of) = match due.kind {
+            QueryKind::Put {
                 is_granted, target, ..
             } => (is_granted, target),
-            What::Announce {
+            QueryKind::Announce {
                 is_granted,
                 info_hash,
                 ..
             } => (is_granted, info_hash),
             _ => return Ok(()),
         };
-        if is_granted != (refused != Some(ErrorCode::Protocol)) {
+        if is_granted != (rejection != Some(ErrorCode::Protocol)) {
             let from = due.from;
             let message = match is_granted {
                 true => format!("the valid token issued to node {from} for {of} was rejected"),
                 false => format!(
-                    "node {from} has no such recent token for {of}, but the response was {refused:?}"
+                    "node {from} has no such recent token for {of}, but the response was {rejection:?}"
                 ),
             };
             return broken("token", message);
@@ -406,12 +406,12 @@ impl Registers {
             self.seen.bad_tokens += 1;
             return Ok(());
         }
-        match due.what {
-            What::Announce {
+        match due.kind {
+            QueryKind::Announce {
                 info_hash, peer, ..
             } => {
-                if refused.is_some() {
-                    return broken("announce", format!("{peer:?} was rejected: {refused:?}"));
+                if rejection.is_some() {
+                    return broken("announce", format!("{peer:?} was rejected: {rejection:?}"));
                 }
                 self.seen.announced += 1;
                 let torrent = self.torrents.entry((due.node, info_hash)).or_default();
@@ -429,7 +429,7 @@ impl Registers {
                 torrent.insert(peer.address, peer);
                 Ok(())
             }
-            What::Put {
+            QueryKind::Put {
                 target,
                 version,
                 cas,
@@ -438,15 +438,15 @@ impl Registers {
             } => {
                 let stored = self.item(at, due.node, target);
                 let allowed = outcomes(stored, version, cas, is_signed);
-                if !allowed.contains(&refused) {
+                if !allowed.contains(&rejection) {
                     let message = format!(
                         "{target} is {stored:?}; put of {version:?} with cas {cas:?}, signed {is_signed}: got \
-                         {refused:?}, expected one of {allowed:?}"
+                         {rejection:?}, expected one of {allowed:?}"
                     );
                     return broken("register", message);
                 }
                 self.touched = Some((due.node, target));
-                match refused {
+                match rejection {
                     Some(ErrorCode::CasMismatch) => self.seen.cas_refused += 1,
                     Some(ErrorCode::SequenceTooLow) => self.seen.old_refused += 1,
                     Some(_) => self.seen.unsigned_refused += 1,
@@ -472,12 +472,12 @@ impl Registers {
         datagram: &[u8],
         reply: &Reply<'_>,
     ) -> Result<(), Broken> {
-        let of = match due.what {
-            What::Get { target, known } => {
+        let of = match due.kind {
+            QueryKind::Get { target, known } => {
                 self.check_item(at, due, target, known, &reply.item)?;
                 target
             }
-            What::GetPeers {
+            QueryKind::GetPeers {
                 info_hash,
                 scrape: true,
                 ..
@@ -485,7 +485,7 @@ impl Registers {
                 self.check_scrape(at, due, info_hash, reply)?;
                 info_hash
             }
-            What::GetPeers {
+            QueryKind::GetPeers {
                 info_hash,
                 no_seeds,
                 ..
@@ -493,7 +493,7 @@ impl Registers {
                 self.check_peers(at, due, info_hash, no_seeds, datagram)?;
                 info_hash
             }
-            What::Sample => return self.check_sample(at, due, reply),
+            QueryKind::Sample => return self.check_sample(at, due, reply),
             _ => return Ok(()),
         };
         let Some(token) = reply.token else {
@@ -504,7 +504,7 @@ impl Registers {
         };
         let period = at / TOKEN_PERIOD;
         if self.tokens.len() >= MAX_CACHED {
-            self.tokens.retain(|_, given| *given + 1 >= period);
+            self.tokens.retain(|_, issued| *issued + 1 >= period);
         }
         let name = (due.node, due.from, word(&[of.as_bytes(), token]));
         self.tokens.insert(name, period);
@@ -610,8 +610,8 @@ impl Registers {
         };
         // Expired entries are removed once a minute.
         let lives = |since: u64| {
-            let here = (due.node, Id::ZERO)..=(due.node, Id::MAX);
-            let torrents = self.torrents.range(here);
+            let node_range = (due.node, Id::ZERO)..=(due.node, Id::MAX);
+            let torrents = self.torrents.range(node_range);
             let live = torrents.filter(move |(_, peers)| peers.values().any(|p| since < p.expires));
             live.map(|((_, info_hash), _)| *info_hash)
         };
@@ -652,8 +652,8 @@ impl Registers {
 
     /// Checks that a node stores every expected item in the expected version.
     pub fn check_all(&self, at: u64, node: u32, core: &Node<SocketAddrV4>) -> Result<(), Broken> {
-        let here = (node, Id::ZERO)..=(node, Id::MAX);
-        let mut items = self.items.range(here);
+        let node_range = (node, Id::ZERO)..=(node, Id::MAX);
+        let mut items = self.items.range(node_range);
         items.try_for_each(|((_, target), _)| self.check_stored(at, *target, node, core))
     }
 
@@ -701,25 +701,25 @@ fn outcomes(
     cas: Option<i64>,
     is_signed: bool,
 ) -> Vec<Option<ErrorCode>> {
-    let mut wrong = Vec::new();
+    let mut errors = Vec::new();
     if let Some(stored) = stored.filter(|stored| stored.sequence.is_some()) {
         let is_expected = cas.is_none_or(|cas| stored.sequence == Some(cas));
         if !is_expected {
-            wrong.push(Some(ErrorCode::CasMismatch));
+            errors.push(Some(ErrorCode::CasMismatch));
         }
         let is_same = stored.sequence == put.sequence && stored.value == put.value;
         // A `cas` mismatch takes precedence: the client must read again.
         if is_expected && put.sequence <= stored.sequence && !is_same {
-            wrong.push(Some(ErrorCode::SequenceTooLow));
+            errors.push(Some(ErrorCode::SequenceTooLow));
         }
     }
     if !is_signed {
-        wrong.push(Some(ErrorCode::InvalidSignature));
+        errors.push(Some(ErrorCode::InvalidSignature));
     }
-    if wrong.is_empty() {
-        wrong.push(None);
+    if errors.is_empty() {
+        errors.push(None);
     }
-    wrong
+    errors
 }
 
 /// Returns the peers in a reply exactly as encoded, including invalid ones.
@@ -752,10 +752,10 @@ fn read_peers(datagram: &[u8]) -> Option<Vec<SocketAddrV4>> {
 }
 
 /// Returns the value of a key in the current dictionary.
-fn entry<'a>(decoder: &mut Decoder<'a>, wanted: &[u8]) -> Option<Value<'a>> {
+fn entry<'a>(decoder: &mut Decoder<'a>, name: &[u8]) -> Option<Value<'a>> {
     while let Some(key) = decoder.key().ok()? {
         let value = decoder.value().ok()?;
-        if key == wanted {
+        if key == name {
             return Some(value);
         }
     }

@@ -1,7 +1,7 @@
 //! Decides the outcome of a power cut for every unsynced sector, file length and directory change.
 
 use crate::{
-    draw::{Domain, Draws, unit},
+    draw::{Domain, SeededRng, unit},
     plan::PowerCutProfile,
 };
 use std::fmt;
@@ -27,13 +27,13 @@ pub(super) enum SectorFate {
     /// The old contents remain.
     Lost,
     /// The new contents are persisted.
-    Kept,
+    Persisted,
     /// A torn write: this many new bytes, followed by old ones.
     TornAfter(usize),
     /// A torn write: this many old bytes, followed by new ones.
     TornBefore(usize),
     /// Bytes that were changed are replaced with garbage from this stream.
-    Garbage(Draws),
+    Garbage(SeededRng),
 }
 
 /// Counts of the effects of power cuts.
@@ -65,7 +65,7 @@ impl fmt::Display for CutCounts {
         ];
         let some = counts.iter().filter(|(count, _)| *count > 0);
         let words: Vec<String> = some
-            .map(|(count, what)| format!("{count} {what}"))
+            .map(|(count, label)| format!("{count} {label}"))
             .collect();
         match words.is_empty() {
             true => f.write_str("the power cut loses no written data"),
@@ -75,10 +75,10 @@ impl fmt::Display for CutCounts {
 }
 
 impl CutCounts {
-    pub(super) fn add(&mut self, fate: &SectorFate) {
-        match fate {
+    pub(super) fn add(&mut self, outcome: &SectorFate) {
+        match outcome {
             SectorFate::Lost => self.lost += 1,
-            SectorFate::Kept => self.kept += 1,
+            SectorFate::Persisted => self.kept += 1,
             SectorFate::TornAfter(_) | SectorFate::TornBefore(_) => self.torn += 1,
             SectorFate::Garbage(_) => self.garbled += 1,
         }
@@ -116,44 +116,44 @@ impl Cut {
 
     /// Returns the random word for one item. Draws for different sectors and names are independent.
     fn bits(&self, purpose: Purpose, owner: u32, index: u64) -> u64 {
-        self.draws(purpose, owner, index).nth(0)
+        self.rng(purpose, owner, index).nth(0)
     }
 
-    fn draws(&self, purpose: Purpose, owner: u32, index: u64) -> Draws {
-        let stream = Draws::new(self.seed, Domain::PowerCut, self.entity);
+    fn rng(&self, purpose: Purpose, owner: u32, index: u64) -> SeededRng {
+        let stream = SeededRng::new(self.seed, Domain::PowerCut, self.entity);
         let owner = stream.nth(((purpose as u64) << 32) | u64::from(owner));
-        Draws::new(owner, Domain::PowerCut, index)
+        SeededRng::new(owner, Domain::PowerCut, index)
     }
 
     pub(super) fn sector(&self, inode: u32, sector: u64) -> SectorFate {
         match self.mode {
             Mode::LoseAll => return SectorFate::Lost,
-            Mode::KeepAll => return SectorFate::Kept,
+            Mode::KeepAll => return SectorFate::Persisted,
             Mode::Each => {}
         }
         let profile = &self.profile;
         let bits = self.bits(Purpose::Sector, inode, sector);
         let sum = profile.keep + profile.lose + profile.tear + profile.garbage;
         let mut lot = unit(bits) * sum;
-        for (weight, fate) in [
-            (profile.keep, SectorFate::Kept),
+        for (weight, outcome) in [
+            (profile.keep, SectorFate::Persisted),
             (profile.lose, SectorFate::Lost),
         ] {
             if lot < weight {
-                return fate;
+                return outcome;
             }
             lot -= weight;
         }
-        let mut draws = self.draws(Purpose::Noise, inode, sector);
+        let mut rng = self.rng(Purpose::Noise, inode, sector);
         if lot < profile.tear {
-            let bytes = draws.range(1, super::SECTOR as u64) as usize;
-            return match draws.chance(0.7) {
+            let bytes = rng.range(1, super::SECTOR as u64) as usize;
+            return match rng.chance(0.7) {
                 true => SectorFate::TornAfter(bytes),
                 false => SectorFate::TornBefore(bytes),
             };
         }
         match profile.garbage > 0.0 {
-            true => SectorFate::Garbage(draws),
+            true => SectorFate::Garbage(rng),
             false => SectorFate::Lost,
         }
     }
@@ -167,13 +167,13 @@ impl Cut {
             Mode::Each if min == max => return new,
             Mode::Each => {}
         }
-        let mut draws = self.draws(Purpose::Length, inode, 0);
-        if draws.chance(self.profile.keep_length) {
+        let mut rng = self.rng(Purpose::Length, inode, 0);
+        if rng.chance(self.profile.keep_length) {
             return new;
         }
-        match draws.chance(0.5) {
+        match rng.chance(0.5) {
             true => durable,
-            false => draws.range(min, max + 1),
+            false => rng.range(min, max + 1),
         }
     }
 
@@ -192,9 +192,9 @@ impl Cut {
         let mut intact = true;
         (0..count)
             .map(|index| {
-                let kept = keep(index);
-                intact &= kept;
-                if in_order { intact } else { kept }
+                let is_persisted = keep(index);
+                intact &= is_persisted;
+                if in_order { intact } else { is_persisted }
             })
             .collect()
     }

@@ -104,11 +104,11 @@ impl Slot {
             rest &= rest - 1;
             let at = sector * SECTOR..(sector + 1) * SECTOR;
             let new = &page_ref(&self.cache)[at.clone()];
-            let fate = cut.sector(inode, (page * SECTORS + sector) as u64);
-            counts.add(&fate);
-            let fresh: &[u8] = match fate {
+            let outcome = cut.sector(inode, (page * SECTORS + sector) as u64);
+            counts.add(&outcome);
+            let fresh: &[u8] = match outcome {
                 SectorFate::Lost => continue,
-                SectorFate::Kept => new,
+                SectorFate::Persisted => new,
                 SectorFate::TornAfter(bytes) => &new[..bytes],
                 SectorFate::TornBefore(bytes) => &new[bytes..],
                 SectorFate::Garbage(mut noise) => {
@@ -123,7 +123,7 @@ impl Slot {
                     continue;
                 }
             };
-            let from = match fate {
+            let from = match outcome {
                 SectorFate::TornBefore(bytes) => at.start + bytes,
                 _ => at.start,
             };
@@ -179,7 +179,7 @@ impl File {
                 slot.write_through(slot.dirty & touched);
             }
             match rest.first_chunk::<PAGE>() {
-                Some(whole) if within == 0 => slot.cache = Some(Arc::new(*whole)),
+                Some(full_sector) if within == 0 => slot.cache = Some(Arc::new(*full_sector)),
                 _ => {
                     page_mut(&mut slot.cache)[within..within + count]
                         .copy_from_slice(&rest[..count]);
@@ -236,12 +236,12 @@ impl File {
 
     /// Makes the contents and the length durable.
     pub(super) fn sync(&mut self) {
-        let whole = (self.len / PAGE as u64) as usize;
+        let full_pages = (self.len / PAGE as u64) as usize;
         for page in self.dirty.drain(..) {
             let slot = &mut self.slots[page as usize];
             // A full page is seldom rewritten, so both copies share it. The last page is not shared: the next append
             // would copy it, and only a few of its sectors are new.
-            let complete = (page as usize) < whole && !self.deceived;
+            let complete = (page as usize) < full_pages && !self.deceived;
             match complete || slot.cache.is_none() && slot.dirty == ALL {
                 true => slot.share(),
                 false => slot.write_through(slot.dirty),

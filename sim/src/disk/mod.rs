@@ -20,7 +20,7 @@ pub use cut::CutCounts;
 pub use file::{MAX_FILE, SECTOR};
 
 use crate::{
-    draw::{Domain, Draws, bytes_hash, draw},
+    draw::{Domain, SeededRng, bytes_hash, draw},
     plan::DiskProfile,
 };
 use cut::Cut;
@@ -90,7 +90,7 @@ struct Inode {
     /// The key of the file's random draws. It depends only on the path under which the file was created and on the
     /// number of earlier files of that path, so I/O on other files does not affect this one.
     key: u32,
-    draws: IoDraws,
+    rng: IoRngs,
     file: File,
     locked: bool,
 }
@@ -116,7 +116,7 @@ pub struct SimDisk {
     slowness: u64,
     elapsed: u64,
     /// The draws of directory operations.
-    draws: IoDraws,
+    rng: IoRngs,
     /// The number of files created so far, by the hash of their path.
     created: BTreeMap<u64, u64>,
     /// The number of power cuts so far.
@@ -159,7 +159,7 @@ impl SimDisk {
             is_nearly_full: false,
             slowness: 1,
             elapsed: 0,
-            draws: IoDraws::new(seed, node, 0),
+            rng: IoRngs::new(seed, node, 0),
             created: BTreeMap::new(),
             cuts: 0,
             counts: DiskCounts::default(),
@@ -175,14 +175,10 @@ impl SimDisk {
     /// Reseeds subsequent random draws with the seed offset `seed_offset`.
     pub fn branch(&mut self, seed_offset: u32) {
         self.seed = draw(self.seed, Domain::Branch, 0, u64::from(seed_offset));
-        let files = self
-            .inodes
-            .iter_mut()
-            .flatten()
-            .map(|inode| &mut inode.draws);
-        for draws in files.chain([&mut self.draws]) {
-            draws.time.branch(seed_offset);
-            draws.chances.branch(seed_offset);
+        let files = self.inodes.iter_mut().flatten().map(|inode| &mut inode.rng);
+        for rng in files.chain([&mut self.rng]) {
+            rng.time.branch(seed_offset);
+            rng.chances.branch(seed_offset);
         }
     }
 
@@ -463,19 +459,19 @@ impl SimDisk {
             DiskFault::Write => self.profile.write_error,
             DiskFault::Sync => self.profile.sync_error,
         };
-        let failed = self.draws(inode).chances.chance(rate);
+        let failed = self.rng(inode).chances.chance(rate);
         self.counts.errors += u64::from(failed);
         failed
     }
 
-    /// Decides how many of the `wanted` bytes are transferred.
-    fn moved(&mut self, inode: u32, wanted: usize) -> usize {
+    /// Decides how many of the `requested` bytes are transferred.
+    fn moved(&mut self, inode: u32, requested: usize) -> usize {
         let rate = self.profile.short_io;
-        if !self.unreliable || wanted < 2 || !self.inode(inode).draws.chances.chance(rate) {
-            return wanted;
+        if !self.unreliable || requested < 2 || !self.inode(inode).rng.chances.chance(rate) {
+            return requested;
         }
         self.counts.short += 1;
-        self.inode(inode).draws.chances.range(1, wanted as u64) as usize
+        self.inode(inode).rng.chances.range(1, requested as u64) as usize
     }
 
     fn insert(&mut self, inode: u32, mode: OpenMode) -> io::Result<FileId> {
@@ -517,16 +513,16 @@ impl SimDisk {
 
     fn sync_time(&mut self, inode: Option<u32>, sectors: u32) -> u64 {
         let tail_ns = self.profile.sync_tail_ns;
-        self.draws(inode).time.exponential(tail_ns)
+        self.rng(inode).time.exponential(tail_ns)
             + self.profile.sync_min_ns
             + u64::from(sectors) * self.profile.sector_ns
     }
 
     /// Returns the draws of a file, or those of directories.
-    fn draws(&mut self, inode: Option<u32>) -> &mut IoDraws {
+    fn rng(&mut self, inode: Option<u32>) -> &mut IoRngs {
         match inode {
-            Some(inode) => &mut self.inode(inode).draws,
-            None => &mut self.draws,
+            Some(inode) => &mut self.inode(inode).rng,
+            None => &mut self.rng,
         }
     }
 
@@ -538,7 +534,7 @@ impl SimDisk {
         *earlier += 1;
         self.inodes.push(Some(Inode {
             key,
-            draws: IoDraws::new(self.seed, self.node, key),
+            rng: IoRngs::new(self.seed, self.node, key),
             file: File::default(),
             locked: false,
         }));
@@ -553,17 +549,17 @@ impl SimDisk {
 
 /// The random streams of one file.
 #[derive(Clone, Debug)]
-struct IoDraws {
-    time: Draws,
-    chances: Draws,
+struct IoRngs {
+    time: SeededRng,
+    chances: SeededRng,
 }
 
-impl IoDraws {
+impl IoRngs {
     fn new(seed: u64, node: u32, key: u32) -> Self {
         let entity = u64::from(key) << 32 | u64::from(node);
-        IoDraws {
-            time: Draws::new(seed, Domain::DiskTime, entity),
-            chances: Draws::new(seed, Domain::DiskFault, entity),
+        IoRngs {
+            time: SeededRng::new(seed, Domain::DiskTime, entity),
+            chances: SeededRng::new(seed, Domain::DiskFault, entity),
         }
     }
 }
@@ -624,8 +620,8 @@ impl Disk for SimDisk {
         if self.fails(Some(inode), DiskFault::Read) {
             return Err(device_error());
         }
-        let wanted = self.moved(inode, buffer.len());
-        Ok(self.inode(inode).file.read(offset, &mut buffer[..wanted]))
+        let count = self.moved(inode, buffer.len());
+        Ok(self.inode(inode).file.read(offset, &mut buffer[..count]))
     }
 
     fn write_at(&mut self, file: FileId, offset: u64, bytes: &[u8]) -> io::Result<usize> {
@@ -636,24 +632,24 @@ impl Disk for SimDisk {
         if self.fails(Some(inode), DiskFault::Write) {
             return Err(device_error());
         }
-        let wanted = self.moved(inode, bytes.len());
-        if wanted == 0 {
+        let count = self.moved(inode, bytes.len());
+        if count == 0 {
             return Ok(0);
         }
-        let grows = offset.saturating_add(wanted as u64) > self.inode(inode).file.len();
+        let grows = offset.saturating_add(count as u64) > self.inode(inode).file.len();
         if grows && self.space == Space::Full {
             return Err(self.storage_full());
         }
         let rate = self.profile.write_back;
-        let write_back = match self.unreliable && self.inode(inode).draws.chances.chance(rate) {
+        let write_back = match self.unreliable && self.inode(inode).rng.chances.chance(rate) {
             true => WriteBack::Happened,
             false => WriteBack::Not,
         };
         self.unsettle(inode);
         let inode = self.inode(inode);
-        inode.file.write(offset, &bytes[..wanted], write_back)?;
-        self.counts.bytes_written += wanted as u64;
-        Ok(wanted)
+        inode.file.write(offset, &bytes[..count], write_back)?;
+        self.counts.bytes_written += count as u64;
+        Ok(count)
     }
 
     fn len(&mut self, file: FileId) -> io::Result<u64> {
@@ -687,8 +683,8 @@ impl Disk for SimDisk {
             }
             return Ok(());
         }
-        let Inode { file, draws, .. } = self.inode(inode);
-        file.fail_sync(|| draws.chances.bits());
+        let Inode { file, rng, .. } = self.inode(inode);
+        file.fail_sync(|| rng.chances.bits());
         Err(device_error())
     }
 

@@ -201,9 +201,9 @@ impl Names {
     pub(super) fn cut(&mut self, cut: &Cut, counts: &mut CutCounts) {
         for (number, directory) in self.directories.iter_mut().enumerate() {
             let pending = std::mem::take(&mut directory.pending);
-            let kept = cut.names(number as u32, pending.len());
-            for (change, kept) in pending.iter().zip(kept) {
-                match kept {
+            let persisted = cut.names(number as u32, pending.len());
+            for (change, persisted) in pending.iter().zip(persisted) {
+                match persisted {
                     true => apply(&mut directory.durable, change),
                     false => counts.names_lost += 1,
                 }

@@ -51,13 +51,13 @@ fn sectors_are_lost_one_by_one() {
     let mut disk = overwritten(1, &profile(1.0, 1.0, 0.0, 0.0), 64);
     let counts = disk.power_cut();
     let bytes = read(&mut disk, "f").unwrap();
-    let mut kept = 0;
+    let mut persisted = 0;
     for sector in bytes.chunks(SECTOR) {
         assert!(sector.iter().all(|byte| *byte == sector[0]), "not torn");
-        kept += u64::from(sector[0] == 2);
+        persisted += u64::from(sector[0] == 2);
     }
-    assert!((16..48).contains(&kept), "{kept}");
-    assert_eq!((counts.kept, counts.lost), (kept, 64 - kept));
+    assert!((16..48).contains(&persisted), "{persisted}");
+    assert_eq!((counts.kept, counts.lost), (persisted, 64 - persisted));
     assert_eq!(disk.cut_counts(), counts);
 }
 
@@ -67,17 +67,17 @@ fn a_torn_sector_has_new_bytes_on_one_side_and_old_ones_on_the_other() {
     assert_eq!(disk.power_cut().torn, 64);
     let bytes = read(&mut disk, "f").unwrap();
     let mut from_the_front = 0;
-    let mut places = BTreeSet::new();
+    let mut offsets = BTreeSet::new();
     for sector in bytes.chunks(SECTOR) {
         let changes: Vec<usize> = (1..SECTOR)
             .filter(|i| sector[*i] != sector[i - 1])
             .collect();
         assert_eq!(changes.len(), 1, "torn once");
-        places.insert(changes[0]);
+        offsets.insert(changes[0]);
         from_the_front += u32::from(sector[0] == 2);
     }
     assert!((32..60).contains(&from_the_front), "{from_the_front}");
-    assert!(places.len() > 50, "at any byte");
+    assert!(offsets.len() > 50, "at any byte");
 }
 
 #[test]
@@ -155,11 +155,11 @@ fn names_are_lost_unless_their_directory_was_synced() {
     disk.rename(path("new"), path("old")).unwrap();
     synced_file(&mut disk, "other", 3);
     assert_eq!(read(&mut disk, "old").unwrap(), [2]);
-    let mut kept = disk.clone();
-    kept.sync_dir(path("")).unwrap();
-    kept.power_cut();
-    assert_eq!(kept.list(path("")).unwrap(), ["old", "other"]);
-    assert_eq!(read(&mut kept, "old").unwrap(), [2]);
+    let mut synced = disk.clone();
+    synced.sync_dir(path("")).unwrap();
+    synced.power_cut();
+    assert_eq!(synced.list(path("")).unwrap(), ["old", "other"]);
+    assert_eq!(read(&mut synced, "old").unwrap(), [2]);
     let counts = disk.power_cut();
     assert_eq!(disk.list(path("")).unwrap(), ["old"]);
     assert_eq!(read(&mut disk, "old").unwrap(), [1]);
@@ -258,7 +258,7 @@ fn the_seed_decides_and_a_clone_goes_on_alike() {
 }
 
 #[test]
-fn work_on_other_files_does_not_change_a_file_s_draws() {
+fn work_on_other_files_does_not_change_a_file_s_random_stream() {
     let profile = profile(1.0, 1.0, 1.0, 1.0);
     let outcome = |others: &[&str]| {
         let mut disk = SimDisk::new(7, 0, &profile);

@@ -57,10 +57,10 @@ pub(super) struct Pending<W: Workload> {
 /// A node's response.
 #[derive(Clone, Debug)]
 pub(super) enum Reply<A> {
-    Answer(A),
+    Response(A),
     Rejected(Rejection),
     /// The command was applied earlier, and its result was too large to cache.
-    NotKept,
+    NotCached,
     /// A result that does not match the call.
     Nonsense(String),
 }
@@ -70,7 +70,7 @@ pub(super) enum Next<W: Workload> {
     /// The call is complete.
     Over(Operation<W::Call, W::Answer>),
     /// The call definitely failed, and is omitted from the history.
-    Refused(W::Call),
+    Rejected(W::Call),
     /// Retry after the delay.
     Retry,
 }
@@ -163,16 +163,16 @@ impl<W: Workload> Client<W> {
             panic!("an attempt can only end while it is in flight");
         };
         let rejection = match reply {
-            Some(Reply::Answer(answer)) => {
+            Some(Reply::Response(response)) => {
                 return Next::Over(Operation {
                     client: self.id,
                     called: pending.called,
                     call: pending.call,
-                    returned: Some((now, answer)),
+                    returned: Some((now, response)),
                 });
             }
             Some(Reply::Rejected(rejection)) => Some(rejection),
-            Some(Reply::NotKept) => {
+            Some(Reply::NotCached) => {
                 pending.maybe_applied = true;
                 pending.attempts_left = 0;
                 None
@@ -195,7 +195,7 @@ impl<W: Workload> Client<W> {
             if is_command && let Some(session) = &mut self.session {
                 session.sequence -= 1;
             }
-            return Next::Refused(pending.call);
+            return Next::Rejected(pending.call);
         }
         // The session may not have been created, so the next command starts a new one.
         if let Some(session) = &mut self.session {

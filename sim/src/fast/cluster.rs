@@ -2,13 +2,13 @@ use super::{
     client::{Client, ClientOptions, ClientState, Next, Pending, Reply},
     faults::ActiveFault,
     node::Node,
-    spoilers::Spoilers,
+    targeted_faults::ElectionFaults,
     transport,
     workload::{Operation, Workload},
 };
 use crate::{
     check::{Violation, raft::RaftChecker},
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     heap::{EventHeap, Ties},
     link::Links,
     marks::Marks,
@@ -185,7 +185,7 @@ pub struct Cluster<W: Workload> {
     pub(super) active_at: u64,
     /// The resolved targets of each fault of the plan while it is active.
     pub(super) strikes: Vec<Option<ActiveFault>>,
-    pub(super) spoilers: Spoilers,
+    pub(super) election_faults: ElectionFaults,
     /// The votes that were sent: term, candidate, voter.
     pub(super) votes: BTreeSet<(u64, u64, u64)>,
     pub(super) states: BTreeMap<u32, u64>,
@@ -208,8 +208,8 @@ impl<W: Workload> Cluster<W> {
             nodes: (0..nodes).map(|id| Node::new(id, plan)).collect(),
             clients: (0..clients)
                 .map(|id| {
-                    let mut draws = Draws::new(seed, Domain::Scenario, u64::from(id));
-                    let name = u128::from(draws.bits()) << 64 | u128::from(draws.bits());
+                    let mut rng = SeededRng::new(seed, Domain::Scenario, u64::from(id));
+                    let name = u128::from(rng.bits()) << 64 | u128::from(rng.bits());
                     let session = workload.has_session(id).then_some(name);
                     Client::new(id, session, id % nodes)
                 })
@@ -233,7 +233,7 @@ impl<W: Workload> Cluster<W> {
             regrouped: 0,
             configurations: Vec::new(),
             active_at: 0,
-            spoilers: Spoilers::default(),
+            election_faults: ElectionFaults::default(),
             states: BTreeMap::new(),
             votes: BTreeSet::new(),
             has_transport_reports: transport::has_reports(seed),
@@ -379,7 +379,7 @@ impl<W: Workload> Cluster<W> {
             };
             assert!(at >= self.now, "time must not go backwards");
             self.now = at;
-            match self.held_until(&event) {
+            match self.deferred_until(&event) {
                 Some(until) => self.heap.push(until, event),
                 None => self.step(event),
             }
@@ -430,7 +430,7 @@ impl<W: Workload> Cluster<W> {
     }
 
     /// Returns the time until which an event is deferred because its process is paused.
-    fn held_until(&self, event: &Event<W>) -> Option<u64> {
+    fn deferred_until(&self, event: &Event<W>) -> Option<u64> {
         let node = match event {
             Event::Arrive(envelope) => envelope.to,
             Event::Timer { node, .. }
@@ -520,7 +520,7 @@ impl<W: Workload> Cluster<W> {
                 self.heap.push(at, Event::Client { client, attempt });
                 return;
             }
-            Next::Refused(call) => {
+            Next::Rejected(call) => {
                 self.counts.refused += 1;
                 let lane = self.setup.plan.nodes + client;
                 self.trace
@@ -528,24 +528,26 @@ impl<W: Workload> Cluster<W> {
             }
             Next::Over(operation) => {
                 match &operation.returned {
-                    Some((_, answer)) => {
+                    Some((_, response)) => {
                         self.counts.answered += 1;
-                        self.workload.learn(client, &operation.call, answer);
+                        self.workload.learn(client, &operation.call, response);
                         self.note_served(client, &operation);
                     }
                     None => self.counts.unknown += 1,
                 }
                 let lane = self.setup.plan.nodes + client;
-                let answer = operation.returned.as_ref().map(|(_, answer)| answer);
+                let response = operation.returned.as_ref().map(|(_, response)| response);
                 self.trace.record(
                     self.now,
                     lane,
                     11,
                     content_hash(&operation.call),
-                    content_hash(&answer),
+                    content_hash(&response),
                 );
-                if let Some((_, answer)) = &operation.returned {
-                    let checked = self.workload.check_answer(client, &operation.call, answer);
+                if let Some((_, response)) = &operation.returned {
+                    let checked = self
+                        .workload
+                        .check_answer(client, &operation.call, response);
                     self.check(checked);
                 }
                 self.record_operation(operation);
@@ -558,15 +560,15 @@ impl<W: Workload> Cluster<W> {
     fn record_operation(&mut self, operation: Operation<W::Call, W::Answer>) {
         let lane = self.setup.plan.nodes + operation.client;
         self.trace.timeline(|t| {
-            let answer = operation
+            let response = operation
                 .returned
                 .as_ref()
-                .map(|(_, answer)| format!(" -> {answer}"));
+                .map(|(_, response)| format!(" -> {response}"));
             t.push(TimelineEvent::Operation {
                 at: operation.called,
                 until: operation.returned.as_ref().map(|(at, _)| *at),
                 lane,
-                label: format!("{}{}", operation.call, answer.unwrap_or_default()),
+                label: format!("{}{}", operation.call, response.unwrap_or_default()),
             });
         });
         self.history.push(operation);

@@ -17,7 +17,7 @@ pub(super) fn message<C, A>(body: &EnvelopeBody<C, A>) -> String {
 pub(crate) fn peer_message(message: &Message) -> String {
     match message {
         Message::Raft(message) => {
-            let what = match &message.body {
+            let description = match &message.body {
                 Body::Vote { pre: true, .. } => "pre-vote?".into(),
                 Body::Vote { .. } => "vote?".into(),
                 Body::VoteReply { granted, .. } => format!("vote: {granted}"),
@@ -44,7 +44,7 @@ pub(crate) fn peer_message(message: &Message) -> String {
                 Body::Admit { .. } => "admitted".into(),
                 Body::Rest { last, .. } => format!("quiesce, log replicated up to {last}"),
             };
-            format!("{what} (term {})", message.term)
+            format!("{description} (term {})", message.term)
         }
         Message::SnapshotChunk { meta, offset, .. } => {
             format!("snapshot @{} from byte {offset}", meta.index)
@@ -125,5 +125,5 @@ pub(super) fn members(group: &holdfast_raft::Configuration) -> String {
         ("learners", &learners[..]),
     ];
     let parts = parts.iter().filter(|(_, ids)| !ids.is_empty());
-    Vec::from_iter(parts.map(|(what, ids)| format!("{what} {ids:?}"))).join(", ")
+    Vec::from_iter(parts.map(|(label, ids)| format!("{label} {ids:?}"))).join(", ")
 }

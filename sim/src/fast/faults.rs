@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{
     disk::DiskFault,
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     link::Disturbance,
     plan::{Affliction, Fault, Loss, Outcast, Phase, Step, Strike, display},
 };
@@ -50,15 +50,15 @@ impl<W: Workload> Cluster<W> {
         };
         let is_order = matches!(message.body, Body::TimeoutNow | Body::TransferLeader { .. });
         let plan = &self.setup.plan;
-        let mut draws = Draws::new(plan.chance(), Domain::Packet, ORDERS);
-        if !is_order || !draws.chance(LATE.0) {
+        let mut rng = SeededRng::new(plan.chance(), Domain::Packet, ORDERS);
+        if !is_order || !rng.chance(LATE.0) {
             return None;
         }
-        let mut draws = Draws::new(plan.chance() ^ self.now, Domain::Packet, ORDERS);
+        let mut rng = SeededRng::new(plan.chance() ^ self.now, Domain::Packet, ORDERS);
         let times = plan.faults.iter().map(|fault| fault.at_ns);
         let next = times.filter(|at| *at > self.now).min()?;
-        let is_late = draws.chance(LATE.1) && next - self.now < MAX_TRANSFER_DELAY.0;
-        is_late.then(|| next + draws.magnitude(1, MAX_TRANSFER_DELAY.1))
+        let is_late = rng.chance(LATE.1) && next - self.now < MAX_TRANSFER_DELAY.0;
+        is_late.then(|| next + rng.magnitude(1, MAX_TRANSFER_DELAY.1))
     }
 
     /// Returns the current leader, if any.
@@ -109,7 +109,7 @@ impl<W: Workload> Cluster<W> {
             // Ambushes are triggered by elections.
             Strike::Ambush { .. } => false,
             Strike::LateNews | Strike::CutCandidates { .. } => {
-                self.spoilers.begin(&strike, until);
+                self.election_faults.begin(&strike, until);
                 false
             }
             Strike::Kill(nodes) => {
@@ -213,11 +213,11 @@ impl<W: Workload> Cluster<W> {
             self.mark("all-nodes-lost-power");
         }
         let seed = self.setup.plan.chance();
-        let mut draws = Draws::new(seed, Domain::Instant, u64::from(fault.id));
-        let (in_an_operation, at_a_vote) = (draws.chance(0.5), draws.chance(0.5));
+        let mut rng = SeededRng::new(seed, Domain::Instant, u64::from(fault.id));
+        let (in_an_operation, at_a_vote) = (rng.chance(0.5), rng.chance(0.5));
         let half = (until - self.now) / 2;
         for &node in nodes {
-            let left = draws.magnitude(1, WAIT_FOR_OPERATIONS) - 1;
+            let left = rng.magnitude(1, WAIT_FOR_OPERATIONS) - 1;
             let machine = &mut self.nodes[node as usize];
             if !in_an_operation || !machine.is_up() {
                 self.crash(node, Crash::Power);
@@ -250,10 +250,10 @@ impl<W: Workload> Cluster<W> {
     fn restore_power(&mut self, fault: u32, nodes: Vec<u32>) {
         let seed = self.setup.plan.chance();
         // Use entities distinct from those of the cuts, which are identified by their fault ids.
-        let mut draws = Draws::new(seed, Domain::Instant, (1 << 32) | u64::from(fault));
-        let again = draws.chance(0.3);
+        let mut rng = SeededRng::new(seed, Domain::Instant, (1 << 32) | u64::from(fault));
+        let again = rng.chance(0.3);
         for node in nodes {
-            let left = draws.magnitude(1, WAIT_FOR_RECOVERY) - 1;
+            let left = rng.magnitude(1, WAIT_FOR_RECOVERY) - 1;
             let latest = self.now + WAIT_FOR_OPERATION_NS;
             let back = latest + RESTART_NS;
             if again && !self.nodes[node as usize].is_up() && back < self.setup.plan.horizon_ns {
@@ -418,13 +418,13 @@ impl<W: Workload> Cluster<W> {
             Crash::Kill => machine.disk.kill(),
             Crash::Power => {
                 machine.cut_at_vote = None;
-                let taken = machine.disk.power_cut();
+                let counts = machine.disk.power_cut();
                 let at = self.now;
                 self.trace.timeline(|t| {
                     t.push(TimelineEvent::Note {
                         at,
                         lane: node,
-                        label: taken.to_string(),
+                        label: counts.to_string(),
                     });
                 });
             }

@@ -105,7 +105,8 @@ impl FlowModel {
             }
             _ => None,
         };
-        self.expected.extend(expected.map(|it| (message.from, it)));
+        self.expected
+            .extend(expected.map(|expectation| (message.from, expectation)));
     }
 
     fn acknowledge(
@@ -163,7 +164,11 @@ impl FlowModel {
 
     /// Predicts the effect of the transport's report that a peer is unreachable.
     pub fn unreachable(&mut self, raft: &Raft, peer: NodeId) {
-        for progress in raft.progress().iter().filter(|it| it.id() != raft.id()) {
+        for progress in raft
+            .progress()
+            .iter()
+            .filter(|other| other.id() != raft.id())
+        {
             let before = Position::of(progress);
             let expected = match before.mode {
                 Mode::Replicate if progress.id() == peer => Expected::Rewind(before.matched + 1),
@@ -218,11 +223,12 @@ impl FlowModel {
     /// Compares the leader with the predictions, once all outputs of a step have been handled.
     pub fn finish_step(&mut self, raft: &Raft) -> Checked {
         let mut expected = self.expected.iter();
-        let mut checked = expected.try_for_each(|(id, it)| self.check_response(raft, *id, *it));
+        let mut checked =
+            expected.try_for_each(|(id, entry)| self.check_response(raft, *id, *entry));
         self.expected.clear();
 
         for id in 1..self.followers.len() as NodeId {
-            let progress = raft.progress().iter().find(|it| it.id() == id);
+            let progress = raft.progress().iter().find(|entry| entry.id() == id);
             let follower = &mut self.followers[id as usize];
             (follower.sent_after, follower.needs_snapshot) = (None, false);
             match progress {
@@ -235,7 +241,7 @@ impl FlowModel {
     }
 
     fn check_response(&self, raft: &Raft, id: NodeId, expected: Expected) -> Checked {
-        let Some(progress) = raft.progress().iter().find(|it| it.id() == id) else {
+        let Some(progress) = raft.progress().iter().find(|peer| peer.id() == id) else {
             return Ok(());
         };
         let (after, follower) = (Position::of(progress), &self.followers[id as usize]);
@@ -292,5 +298,5 @@ impl FlowModel {
 
 fn position(raft: &Raft, id: NodeId) -> Option<Position> {
     let mut followers = raft.progress().iter();
-    followers.find(|it| it.id() == id).map(Position::of)
+    followers.find(|peer| peer.id() == id).map(Position::of)
 }

@@ -87,11 +87,12 @@ impl LeaderModel {
 
         let waiting = self
             .transfer
-            .filter(|it| !it.is_ordered && !it.is_uncertain);
+            .filter(|entry| !entry.is_ordered && !entry.is_uncertain);
         let mut followers = raft.progress().iter();
         match waiting {
             Some(Transfer { to, .. })
-                if followers.any(|it| it.id() == to && it.matched() == raft.last_index()) =>
+                if followers
+                    .any(|entry| entry.id() == to && entry.matched() == raft.last_index()) =>
             {
                 Err(protocol(format!(
                     "does not order node {to} to campaign, although that successor has all entries"

@@ -6,7 +6,7 @@ use super::{
     cluster::{Cluster, Envelope, EnvelopeBody, Event},
     display,
     node::Waiting,
-    spoilers::Fate,
+    targeted_faults::Disposition,
     workload::Workload,
 };
 use crate::check::Violation;
@@ -65,13 +65,15 @@ impl<W: Workload> Cluster<W> {
 
     pub(super) fn arrive(&mut self, envelope: Envelope<W::Call, W::Answer>) {
         let (from, to) = (envelope.from, envelope.to);
-        if self.spoilers.are_on(self.now)
+        if self.election_faults.are_on(self.now)
             && let EnvelopeBody::Peer(message) = &envelope.body
         {
             match self.spoil(to, message) {
-                Fate::Handled => {}
-                Fate::Lost => return,
-                Fate::HeldUntil(at) => return self.heap.push(at, Event::Arrive(envelope)),
+                Disposition::Handled => {}
+                Disposition::Lost => return,
+                Disposition::DelayedUntil(at) => {
+                    return self.heap.push(at, Event::Arrive(envelope));
+                }
             }
         }
         match envelope.body {
@@ -177,7 +179,7 @@ impl<W: Workload> Cluster<W> {
     }
 
     /// Sends a node's response to the client that made `request`.
-    pub(super) fn answer(
+    pub(super) fn respond(
         &mut self,
         node: u32,
         request: RequestId,
@@ -207,11 +209,11 @@ impl<W: Workload> Cluster<W> {
             Err(rejection) => Reply::Rejected(rejection),
             Ok(None) => {
                 let machine = running.replica.state().machine();
-                Reply::Answer(self.workload.read(machine, &call))
+                Reply::Response(self.workload.read(machine, &call))
             }
-            Ok(Some(holdfast_replica::Outcome::NotKept)) => Reply::NotKept,
+            Ok(Some(holdfast_replica::Outcome::NotKept)) => Reply::NotCached,
             Ok(Some(outcome)) => match self.workload.answer(&call, outcome) {
-                Some(answer) => Reply::Answer(answer),
+                Some(response) => Reply::Response(response),
                 None => Reply::Nonsense(format!("{outcome:?}")),
             },
         };

@@ -119,7 +119,9 @@ impl Monitor {
             self.snapshots.send(to, message);
             return Ok(());
         };
-        let leader = self.follow_role(raft).filter(|it| it.term == message.term);
+        let leader = self
+            .follow_role(raft)
+            .filter(|model| model.term == message.term);
         let leads = leader.map_or(Ok(()), |leader| leader.send(now, message));
         (self.protocol.send(now, message))
             .and(self.replication.send(raft, message))

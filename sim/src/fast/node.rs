@@ -302,12 +302,12 @@ impl<W: Workload> Cluster<W> {
                     self.check(conforms);
                 }
                 Output::Reply { request, result } => match &result {
-                    Ok((_, outcome)) => self.answer(node, request, Ok(Some(outcome))),
-                    Err(rejection) => self.answer(node, request, Err(*rejection)),
+                    Ok((_, outcome)) => self.respond(node, request, Ok(Some(outcome))),
+                    Err(rejection) => self.respond(node, request, Err(*rejection)),
                 },
-                Output::ReadReady { request } => self.answer(node, request, Ok(None)),
+                Output::ReadReady { request } => self.respond(node, request, Ok(None)),
                 Output::ReadRejected { request, rejection } => {
-                    self.answer(node, request, Err(rejection));
+                    self.respond(node, request, Err(rejection));
                 }
                 Output::ApplyOnDisk { .. }
                 | Output::InstallOnDisk { .. }

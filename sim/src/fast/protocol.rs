@@ -436,7 +436,7 @@ impl ProtocolMonitor {
                 if let Some(awake) = raft
                     .progress()
                     .iter()
-                    .find(|it| !it.is_silent() && !has_agreed(it.id()))
+                    .find(|entry| !entry.is_silent() && !has_agreed(entry.id()))
                 {
                     return self.report(Err(format!(
                         "quiesces before node {} has agreed",
@@ -446,7 +446,9 @@ impl ProtocolMonitor {
             }
             Event::LostQuorum => {
                 let is_recent = |at: Nanos| now - at < self.config.election_timeout;
-                if self.has_quorum(raft, true, |it| it.responded_at.is_some_and(is_recent)) {
+                if self.has_quorum(raft, true, |entry| {
+                    entry.responded_at.is_some_and(is_recent)
+                }) {
                     return self.report(Err("steps down although a quorum responds".into()));
                 }
             }

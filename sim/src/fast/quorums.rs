@@ -20,10 +20,10 @@ impl<W: Workload> Cluster<W> {
     /// Returns the replicas that satisfy `holds`, if they form a majority. Always `None` in a run with membership
     /// changes.
     fn majority(&self, holds: impl Fn(&Raft, u64) -> bool + Clone) -> Option<Vec<NodeId>> {
-        let those = self.replicas().filter(move |(raft, now)| holds(raft, *now));
+        let matching = self.replicas().filter(move |(raft, now)| holds(raft, *now));
         let is_majority =
-            self.setup.plan.spares == 0 && those.clone().count() * 2 > self.nodes.len();
-        is_majority.then(|| those.map(|(raft, _)| raft.id()).collect())
+            self.setup.plan.spares == 0 && matching.clone().count() * 2 > self.nodes.len();
+        is_majority.then(|| matching.map(|(raft, _)| raft.id()).collect())
     }
 
     /// Checks that a new leader has a quorum of votes in its term, and that no earlier leader still holds a lease.

@@ -54,7 +54,7 @@ impl ReadModel {
 
     /// Records a read that the leader has accepted from a local client, or received from `from`.
     pub fn read(&mut self, raft: &Raft, from: NodeId) {
-        let is_member = raft.progress().iter().any(|it| it.id() == from);
+        let is_member = raft.progress().iter().any(|peer| peer.id() == from);
         self.may_reject = !is_member || self.pending.len() >= self.max_pending;
         self.pending.push_back(self.rounds.len() as u64 + 1);
     }

@@ -155,7 +155,10 @@ impl ReplicationMonitor {
             (Event::Transfer { to }, _) => self.followers[to as usize].is_transferee = true,
             (Event::Forgot { node, has, .. }, _) => self.followers[node as usize].matched = has,
             // A member may have been removed and added again.
-            (Event::GroupChanged, _) => self.followers.iter_mut().for_each(|it| it.matched = 0),
+            (Event::GroupChanged, _) => self
+                .followers
+                .iter_mut()
+                .for_each(|follower| follower.matched = 0),
             (Event::Newcomer { node }, _) => self.followers[node as usize] = Follower::default(),
             _ => {}
         }
@@ -176,14 +179,19 @@ impl ReplicationMonitor {
     ) -> Result<(), Violation> {
         let mut checked = self.check_events(raft);
         if raft.role() == Role::Leader {
-            for progress in raft.progress().iter().filter(|it| it.id() != raft.id()) {
+            for progress in raft
+                .progress()
+                .iter()
+                .filter(|entry| entry.id() != raft.id())
+            {
                 checked = checked.and(self.check_follower(raft, progress));
             }
         }
         self.has_committed = false;
 
         let expected = self.min_durable_commit;
-        if let Some(commit) = durable_commit.filter(|it| expected > raft.snapshot_index().max(*it))
+        if let Some(commit) =
+            durable_commit.filter(|entry| expected > raft.snapshot_index().max(*entry))
         {
             checked = Err(format!(
                 "has applied the membership change {expected}, but its durable commit index is {commit}"
@@ -194,7 +202,11 @@ impl ReplicationMonitor {
 
     fn check_events(&mut self, raft: &Raft) -> Checked {
         let actual = Reported::of(raft);
-        if let Some(reported) = self.reported.replace(actual).filter(|it| *it != actual) {
+        if let Some(reported) = self
+            .reported
+            .replace(actual)
+            .filter(|previous| *previous != actual)
+        {
             return Err(format!("has reported {reported:?}, expected {actual:?}"));
         }
 

@@ -18,12 +18,12 @@ impl<W: Workload> Cluster<W> {
         let running = self.nodes[node as usize].running.as_ref();
         let running = running.expect("an event of a running node");
         let (raft, keep) = (running.replica.raft(), self.setup.settings.keep_entries);
-        let kept = (index + 1).saturating_sub(raft.first_index());
-        if kept <= keep || raft.role() == Role::Leader || running.led.is_some() {
+        let retained = (index + 1).saturating_sub(raft.first_index());
+        if retained <= keep || raft.role() == Role::Leader || running.led.is_some() {
             return Ok(());
         }
         let message =
-            format!("expected at most {keep} entries before snapshot {index}, got {kept}");
+            format!("expected at most {keep} entries before snapshot {index}, got {retained}");
         Err(Violation::new("bounded", message).at(node))
     }
 

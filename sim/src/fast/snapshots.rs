@@ -82,9 +82,9 @@ impl SnapshotModel {
                 received,
                 complete,
             } => {
-                let most = self.acknowledged.entry((from, index)).or_default();
-                let is_progress = received > *most;
-                *most = received.max(*most);
+                let max_received = self.acknowledged.entry((from, index)).or_default();
+                let is_progress = received > *max_received;
+                *max_received = received.max(*max_received);
 
                 let transfer = self.transfers.get_mut(&from);
                 let transfer = transfer.filter(|transfer| transfer.index == index)?;

@@ -13,7 +13,7 @@ use crate::{
         Violation,
         raft::{recovered_log, recovered_vote},
     },
-    draw::{self, Domain, Draws},
+    draw::{self, Domain, SeededRng},
     plan::FaultKind,
 };
 use holdfast_host::Disk;
@@ -70,7 +70,7 @@ impl<W: Workload> Cluster<W> {
                 Store::open(&mut machine.disk, directory, options, template)
             });
         machine.disk.fail_after(None);
-        let took = machine.disk.take_elapsed() * machine.slowness.max(1);
+        let elapsed = machine.disk.take_elapsed() * machine.slowness.max(1);
         if missing.is_some() {
             let is_undisturbed = !machine.disk.power_failed() && !machine.has_new_errors();
             machine.disk.replace();
@@ -113,7 +113,7 @@ impl<W: Workload> Cluster<W> {
         let torn = recovered.repaired.is_some();
         let device = Device {
             is_busy: true,
-            due: now + took,
+            due: now + elapsed,
             ..Device::default()
         };
         let generation = device.generation;
@@ -123,7 +123,7 @@ impl<W: Workload> Cluster<W> {
             device,
         }));
         self.heap.push(
-            now + took,
+            now + elapsed,
             Event::Started {
                 node,
                 incarnation,
@@ -169,10 +169,8 @@ impl<W: Workload> Cluster<W> {
             IO_ERRORS + u64::from(node),
             self.now,
         );
-        let mut draws = Draws::new(stream, Domain::DiskFault, 0);
-        draws
-            .chance(probability)
-            .then(|| draws.range(0, operations))
+        let mut rng = SeededRng::new(stream, Domain::DiskFault, 0);
+        rng.chance(probability).then(|| rng.range(0, operations))
     }
 
     /// Returns the probability of an I/O error in a node's next batch. Rare commands are the most likely to get one.
@@ -198,7 +196,7 @@ impl<W: Workload> Cluster<W> {
         let running = machine.running.as_ref()?;
         let entity = BRANCHES + u64::from(node);
         let stream = draw::draw(self.setup.plan.chance(), Domain::Scenario, entity, self.now);
-        let is_chosen = Draws::new(stream, Domain::DiskFault, 0).chance(probability);
+        let is_chosen = SeededRng::new(stream, Domain::DiskFault, 0).chance(probability);
         (is_chosen && !machine.disk.awaits_cut()).then(|| Branch {
             disk: machine.disk.clone(),
             store: running.store.clone(),
@@ -324,8 +322,9 @@ impl<W: Workload> Cluster<W> {
                 // Overwritten entries need not survive a crash, even if the overwrite never completes.
                 let install = install.as_ref().map(|meta| meta.index);
                 let first = entries.first().map(|entry| entry.index - 1);
-                let kept = install.into_iter().chain(first).min();
-                machine.promised = kept.map_or(machine.promised, |k| k.min(machine.promised));
+                let retained_index = install.into_iter().chain(first).min();
+                machine.promised =
+                    retained_index.map_or(machine.promised, |k| k.min(machine.promised));
             }
             written = running.store.write(&mut machine.disk, command);
             if written.is_err() {

@@ -1,7 +1,7 @@
 //! Simulates the transport's reports of unreachable peers and of partly received messages.
 
 use super::{cluster::Cluster, node::Running, workload::Workload};
-use crate::draw::{Domain, Draws};
+use crate::draw::{Domain, SeededRng};
 use holdfast_raft::Nanos;
 
 /// The entity of [`Domain::Scenario`] that selects the seeds with such reports.
@@ -12,7 +12,7 @@ const LONG_MESSAGE_BYTES: usize = 256;
 
 /// Returns whether the transport makes reports in the runs of a seed.
 pub(super) fn has_reports(seed: u64) -> bool {
-    Draws::new(seed, Domain::Scenario, REPORTS).chance(SHARE)
+    SeededRng::new(seed, Domain::Scenario, REPORTS).chance(SHARE)
 }
 
 impl<W: Workload> Cluster<W> {

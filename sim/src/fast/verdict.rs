@@ -7,14 +7,14 @@ use super::{
 };
 use crate::{
     check::Violation,
-    draw::{self, Domain, Draws},
+    draw::{self, Domain, SeededRng},
 };
 use holdfast_replica::{Consistency, GroupCommand};
 
 /// The number of election timeouts after the last fault by which a call must find a leader.
 const ELECTIONS: u64 = 5;
 /// Maximum number of draws to obtain a call of the kind that a client still has to make.
-const CLOSING_DRAWS: u32 = 100;
+const MAX_CLOSING_ATTEMPTS: u32 = 100;
 
 /// The entity of [`Domain::Scenario`] that requests leadership transfers. Client entities are numbered from zero.
 const ADMINISTRATOR: u64 = 1 << 40;
@@ -74,7 +74,7 @@ impl<W: Workload> Cluster<W> {
             return self.workload.closing(client);
         }
         let mut call = self.workload.call(client);
-        for _ in 0..CLOSING_DRAWS {
+        for _ in 0..MAX_CLOSING_ATTEMPTS {
             let is_owed = match self.workload.is_command(&call) {
                 true => !state.has_written,
                 false => {
@@ -115,9 +115,9 @@ impl<W: Workload> Cluster<W> {
                 return self.violate(Violation::new("liveness", message));
             }
         }
-        let (group, wanted) = (self.reference.group(), self.reference.members());
-        if wanted.has_work(group) {
-            let message = format!("the membership is still {group:?}, expected {wanted:?}");
+        let (group, desired) = (self.reference.group(), self.reference.members());
+        if desired.has_work(group) {
+            let message = format!("the membership is still {group:?}, expected {desired:?}");
             return self.violate(Violation::new("liveness", message));
         }
         let before = u64::from(self.setup.plan.nodes - self.setup.plan.spares);
@@ -167,14 +167,14 @@ impl<W: Workload> Cluster<W> {
     pub(super) fn regroup(&mut self, n: u64) {
         self.schedule_regrouping(n + 1);
         let (seed, now) = (self.setup.plan.seed, self.now);
-        let mut draws = Draws::new(seed, Domain::Scenario, OPERATOR + 1 + n);
+        let mut rng = SeededRng::new(seed, Domain::Scenario, OPERATOR + 1 + n);
         let all = 1..=u64::from(self.setup.plan.nodes);
         let group = self.reference.group().clone();
         let (members, others): (Vec<_>, Vec<_>) = all.partition(|id| group.is_voter(*id));
-        let old = *draws.pick(&members);
-        let new = others.get(draws.range(0, 64) as usize % others.len().max(1));
+        let old = *rng.pick(&members);
+        let new = others.get(rng.range(0, 64) as usize % others.len().max(1));
         let address = |node: u64| format!("node-{node}:1");
-        let command = match (draws.range(0, 4), new) {
+        let command = match (rng.range(0, 4), new) {
             (0, Some(&node)) => GroupCommand::Add {
                 node,
                 address: address(node),
@@ -223,10 +223,10 @@ impl<W: Workload> Cluster<W> {
     pub(super) fn transfer(&mut self, n: u64) {
         self.schedule_transfer(n + 1);
         let seed = self.setup.plan.seed;
-        let mut draws = Draws::new(seed, Domain::Scenario, ADMINISTRATOR + 1 + n);
+        let mut rng = SeededRng::new(seed, Domain::Scenario, ADMINISTRATOR + 1 + n);
         let nodes = u64::from(self.setup.plan.nodes);
-        let (any, to) = (draws.range(0, nodes) as u32, draws.range(0, nodes) + 1);
-        let recipient = match draws.chance(0.7) {
+        let (any, to) = (rng.range(0, nodes) as u32, rng.range(0, nodes) + 1);
+        let recipient = match rng.chance(0.7) {
             true => self.leader().unwrap_or(any),
             false => any,
         };

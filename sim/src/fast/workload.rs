@@ -60,13 +60,13 @@ pub trait Workload: Clone {
         &self,
         _client: u32,
         _call: &Self::Call,
-        _answer: &Self::Answer,
+        _response: &Self::Answer,
     ) -> Result<(), Violation> {
         Ok(())
     }
 
     /// Called when `client` receives a response.
-    fn learn(&mut self, client: u32, call: &Self::Call, answer: &Self::Answer);
+    fn learn(&mut self, client: u32, call: &Self::Call, response: &Self::Answer);
 }
 
 /// One operation as its client observed it. Times are in simulated nanoseconds.

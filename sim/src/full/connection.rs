@@ -88,7 +88,7 @@ pub(super) enum Presence {
     /// The connection request has been sent.
     Connecting,
     /// Held by the application, or waiting to be accepted.
-    Held,
+    Open,
     /// Closed by the application; the kernel is still delivering the last bytes.
     Orphan,
 }
@@ -144,7 +144,7 @@ pub(super) struct Side {
     pub(super) advertised: Receipt,
     pub(super) ack_timer: bool,
     /// The number of random draws that this end has made.
-    pub(super) draws: u64,
+    pub(super) rng: u64,
     /// The number of packets that this end has sent.
     pub(super) packets: u64,
 }
@@ -187,7 +187,7 @@ impl Side {
                 hole: false,
             },
             ack_timer: false,
-            draws: 0,
+            rng: 0,
             packets: 0,
         }
     }

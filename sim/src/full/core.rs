@@ -186,7 +186,7 @@ pub(super) struct Node {
     /// The number of connections that the node has opened to each address.
     pub(super) connections: BTreeMap<SocketAddr, u64>,
     /// Whether the end of a fault leaves the process down; see [`World::keep_down`].
-    pub(super) is_kept_down: bool,
+    pub(super) stays_down: bool,
     /// Whether the node must keep its disk.
     pub(super) is_disk_protected: bool,
     /// Whether this client is performing a step.
@@ -526,7 +526,7 @@ impl Core {
             datagrams: BTreeMap::new(),
             next_port: Core::FIRST_EPHEMERAL,
             connections: BTreeMap::new(),
-            is_kept_down: false,
+            stays_down: false,
             is_disk_protected: false,
             is_in_step: false,
             data_version: None,
@@ -563,7 +563,7 @@ impl Core {
         let node = &mut self.nodes[node as usize];
         node.incarnation += 1;
         node.machine = Machine::Running;
-        node.is_kept_down = false;
+        node.stays_down = false;
         node.gate = Arc::new(Gate::new(number, node.incarnation));
         node.clock.restart(now);
         node.process = process;

@@ -56,7 +56,7 @@ impl Core {
         if let Some(kind) = side.error {
             return Poll::Ready(Err(kind.into()));
         }
-        if side.presence == Presence::Held {
+        if side.presence == Presence::Open {
             return Poll::Ready(Ok(()));
         }
         self.effects.park(&mut side.reader, cx);
@@ -103,7 +103,7 @@ impl Core {
             seed,
             serial,
             end,
-            &mut side.draws,
+            &mut side.rng,
             available,
             SHORT_READ_ONE_IN,
         );
@@ -113,13 +113,13 @@ impl Core {
                 .received
                 .front_mut()
                 .expect("unread bytes are in received");
-            let taken = available.min(chunk.len());
-            buffer.put_slice(&chunk[..taken]);
-            available -= taken;
-            if taken == chunk.len() {
+            let count = available.min(chunk.len());
+            buffer.put_slice(&chunk[..count]);
+            available -= count;
+            if count == chunk.len() {
                 side.received.pop_front();
             } else {
-                chunk.advance(taken);
+                chunk.advance(count);
             }
         }
         if side.present() && side.receipt().edge - side.advertised.edge >= ACK_AT_ONCE {
@@ -167,7 +167,7 @@ impl Core {
             seed,
             serial,
             end,
-            &mut side.draws,
+            &mut side.rng,
             offered.min(available as usize),
             SHORT_WRITE_ONE_IN,
         );
@@ -192,7 +192,7 @@ impl Core {
     }
 
     pub(super) fn shutdown(&mut self, key: ConnectionKey, end: End) -> io::Result<()> {
-        let side = self.held_side(key, end);
+        let side = self.open_side(key, end);
         if let Some(kind) = side.error {
             return Err(kind.into());
         }
@@ -204,23 +204,23 @@ impl Core {
 
     /// Drops a handle without closing the connection, because its process is dead or there is nothing to close.
     pub(super) fn forget_handle(&mut self, key: ConnectionKey, end: End) {
-        self.held_side(key, end).handle = false;
+        self.open_side(key, end).handle = false;
         self.settle(key);
     }
 
     /// Releases the application's handle and closes its end.
     pub(super) fn release_handle(&mut self, key: ConnectionKey, end: End) {
-        let side = self.held_side(key, end);
+        let side = self.open_side(key, end);
         side.handle = false;
         match side.presence {
-            Presence::Held => self.close(key, end),
+            Presence::Open => self.close(key, end),
             Presence::Connecting => side.presence = Presence::Absent,
             Presence::Absent | Presence::Orphan => {}
         }
         self.settle(key);
     }
 
-    pub(super) fn held_side(&mut self, key: ConnectionKey, end: End) -> &mut Side {
+    pub(super) fn open_side(&mut self, key: ConnectionKey, end: End) -> &mut Side {
         self.connections
             .side(key, end)
             .expect("a handle keeps its connection")
@@ -228,14 +228,14 @@ impl Core {
 }
 
 /// Returns the next random draw for one end of a connection.
-fn draw(seed: u64, serial: u64, end: End, draws: &mut u64) -> u64 {
-    *draws += 1;
-    draw::draw(seed, Domain::Segment, serial * 2 + end as u64, *draws)
+fn draw(seed: u64, serial: u64, end: End, rng: &mut u64) -> u64 {
+    *rng += 1;
+    draw::draw(seed, Domain::Segment, serial * 2 + end as u64, *rng)
 }
 
 /// Shortens `length` to a random value, one time in `one_in`.
-fn shorten(seed: u64, serial: u64, end: End, draws: &mut u64, length: usize, one_in: u64) -> usize {
-    let chosen = draw(seed, serial, end, draws);
+fn shorten(seed: u64, serial: u64, end: End, rng: &mut u64, length: usize, one_in: u64) -> usize {
+    let chosen = draw(seed, serial, end, rng);
     match chosen % one_in {
         0 => 1 + (chosen / one_in) as usize % length,
         _ => length,
@@ -256,10 +256,10 @@ impl Core {
             let side = &mut connection.sides[end as usize];
             match side.presence {
                 Presence::Connecting => side.presence = Presence::Absent,
-                Presence::Held if draw(seed, serial, end, &mut side.draws).is_multiple_of(2) => {
+                Presence::Open if draw(seed, serial, end, &mut side.rng).is_multiple_of(2) => {
                     self.abandon(key, end);
                 }
-                Presence::Held => self.close(key, end),
+                Presence::Open => self.close(key, end),
                 Presence::Absent | Presence::Orphan => {}
             }
             self.settle(key);
@@ -281,7 +281,7 @@ impl Core {
         let waiting = self
             .connections
             .side(key, End::Server)
-            .is_some_and(|side| side.presence == Presence::Held && !side.handle);
+            .is_some_and(|side| side.presence == Presence::Open && !side.handle);
         if waiting {
             self.abandon(key, End::Server);
             self.settle(key);
@@ -291,7 +291,7 @@ impl Core {
     /// Closes a connection gracefully, or resets it if received bytes were never read.
     pub(super) fn close(&mut self, key: ConnectionKey, end: End) {
         let now = self.now;
-        let side = self.held_side(key, end);
+        let side = self.open_side(key, end);
         if side.unread > 0 {
             self.abandon(key, end);
             return;
@@ -308,13 +308,13 @@ impl Core {
     /// Ends a connection with a reset.
     pub(super) fn abandon(&mut self, key: ConnectionKey, end: End) {
         self.send_control(key, end, Control::Reset);
-        let side = self.held_side(key, end);
+        let side = self.open_side(key, end);
         side.presence = Presence::Absent;
     }
 
     /// Fails a connection whose peer is gone or has timed out.
     pub(super) fn fail_connection(&mut self, key: ConnectionKey, end: End, kind: ErrorKind) {
-        let side = self.held_side(key, end);
+        let side = self.open_side(key, end);
         side.presence = Presence::Absent;
         side.error = Some(kind);
         let (reader, writer) = (side.reader.take(), side.writer.take());
@@ -325,7 +325,7 @@ impl Core {
 
     /// Removes an orphaned end once its FIN is acknowledged and the peer's FIN has arrived.
     pub(super) fn remove_if_done(&mut self, key: ConnectionKey, end: End) {
-        let side = self.held_side(key, end);
+        let side = self.open_side(key, end);
         if side.presence == Presence::Orphan && !side.outstanding() && side.fin_received {
             side.presence = Presence::Absent;
             self.settle(key);

@@ -152,18 +152,18 @@ impl<E> EventQueue<E> {
                 break;
             }
             let end = (first + 4).min(self.heap.len());
-            let mut least = first;
+            let mut smallest = first;
             for child in first + 1..end {
-                if self.heap[child].before(&self.heap[least]) {
-                    least = child;
+                if self.heap[child].before(&self.heap[smallest]) {
+                    smallest = child;
                 }
             }
-            if !self.heap[least].before(&node) {
+            if !self.heap[smallest].before(&node) {
                 break;
             }
-            let below = self.heap[least];
+            let below = self.heap[smallest];
             self.put(position, below);
-            position = least;
+            position = smallest;
         }
         self.put(position, node);
     }

@@ -179,13 +179,13 @@ impl Core {
         }
     }
 
-    /// Records the abstract state in which `place` is reached, for guided search.
-    pub(super) fn reach_state(&mut self, place: &str, task: &str, role: &str) {
+    /// Records the abstract state in which `site` is reached, for guided search.
+    pub(super) fn reach_state(&mut self, site: &str, task: &str, role: &str) {
         let nodes = self.nodes.iter().take(self.plan.nodes as usize);
         let down = nodes
             .filter(|node| node.machine != Machine::Running)
             .count();
-        let state = content_hash(&(place, task, role, down.min(2))) as u32;
+        let state = content_hash(&(site, task, role, down.min(2))) as u32;
         self.events.coverage.states.entry(state).or_insert(self.now);
     }
 
@@ -228,8 +228,8 @@ impl Core {
     ) -> Injection {
         *self.events.coverage.points.entry(point).or_default() += 1;
         let name = self.nodes[node as usize].name.clone();
-        let place = || format!("{name}: task `{task}` reaches `{point}`");
-        self.note_fired(index, place);
+        let site = || format!("{name}: task `{task}` reaches `{point}`");
+        self.note_fired(index, site);
         let id = FaultId::Event(index);
         let (mut after_ns, for_ns) = then.timing();
         let targets = vec![Target::Node(node)];
@@ -237,14 +237,14 @@ impl Core {
         let kind = match then {
             Reaction::Fail => {
                 self.note_fault("injected_error", &[node], || {
-                    format!("{}, which fails", place())
+                    format!("{}, which fails", site())
                 });
                 self.entry(id).has_effect = true;
                 return Injection::Error;
             }
             Reaction::Delay { .. } => {
                 let delay = Duration::from_nanos(for_ns.min(self.plan.horizon_ns - self.now));
-                let detail = || format!("{}, and sleeps for {:.3} s", place(), delay.as_secs_f64());
+                let detail = || format!("{}, and sleeps for {:.3} s", site(), delay.as_secs_f64());
                 self.note_fault("delay", &[node], detail);
                 self.entry(id).has_effect = true;
                 return Injection::Delay(delay);
@@ -269,7 +269,7 @@ impl Core {
             Reaction::Pause { .. } => FaultKind::Pause { targets },
             Reaction::Partition { .. } => FaultKind::Partition { side: targets },
         };
-        self.note_fault("trigger", &[node], place);
+        self.note_fault("trigger", &[node], site);
         let fault = self.add_fault(id, self.now + after_ns, for_ns.max(TICK), kind);
         if let (Reaction::PowerCutDuringIo { .. }, Some(fault)) = (then, fault) {
             self.entry(FaultId::Fault(fault)).is_cut_in_job = true;

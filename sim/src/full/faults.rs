@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     disk::{DiskFault, Space},
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     plan::{Fault, Loss, Phase, Step, Strike, display},
 };
 use std::{
@@ -110,10 +110,10 @@ impl Core {
 
     /// Hands a due order to the marshal task.
     pub(super) fn order_due(&mut self, order: Order) {
-        let (there, planned) = (self.nodes.len(), self.plan.nodes as usize);
-        if there < planned && matches!(order, Order::Step(_) | Order::Event(_)) {
+        let (created, planned) = (self.nodes.len(), self.plan.nodes as usize);
+        if created < planned && matches!(order, Order::Step(_) | Order::Event(_)) {
             let message = format!(
-                "the plan is for {planned} machines, but the scenario created {there}; create `World::plan().nodes` \
+                "the plan is for {planned} machines, but the scenario created {created}; create `World::plan().nodes` \
                  machines, or set the menu's `node_counts` to the number created"
             );
             return self.stop("setup", &message);
@@ -156,14 +156,14 @@ impl Core {
         state.power_failing = true;
         // Use entities distinct from those of the faults, which are identified by their ids.
         let entity = 1 << 63 | u64::from(node) << 32 | u64::from(state.incarnation);
-        let part = Draws::new(self.seed, Domain::Instant, entity).range(0, sync.max(1));
+        let part = SeededRng::new(self.seed, Domain::Instant, entity).range(0, sync.max(1));
         let incarnation = state.incarnation;
         self.order_at(began + part, Order::CutPower { node, incarnation });
     }
 
     fn is_dead(&self, node: u32, incarnation: u32) -> bool {
         let node = &self.nodes[node as usize];
-        node.machine == Machine::Dead && node.incarnation == incarnation && !node.is_kept_down
+        node.machine == Machine::Dead && node.incarnation == incarnation && !node.stays_down
     }
 
     /// Schedules the kill of a newly elected leader for each active ambush.
@@ -206,12 +206,12 @@ impl Core {
     }
 
     /// Schedules a power cut for these machines during their next disk jobs, or after a short timeout.
-    fn arm_power_cut(&mut self, fault: &Fault, nodes: &[u32], draws: &mut Draws) {
+    fn arm_power_cut(&mut self, fault: &Fault, nodes: &[u32], rng: &mut SeededRng) {
         let lasts = fault.ends(self.plan.horizon_ns) - fault.at_ns;
         let latest = self.now + WAIT_FOR_JOB_NS.min(lasts / 2);
         for &node in nodes {
             let state = &mut self.nodes[node as usize];
-            state.crash_after = Some(draws.magnitude(1, WAIT_FOR_OPERATIONS) - 1);
+            state.crash_after = Some(rng.magnitude(1, WAIT_FOR_OPERATIONS) - 1);
             let incarnation = state.incarnation;
             self.order_at(latest, Order::CutPower { node, incarnation });
         }
@@ -435,13 +435,13 @@ impl World {
             self.mark_if_declared("all-nodes-lost-power");
         }
         let seed = self.with(|core| core.seed);
-        let mut draws = Draws::new(seed, Domain::Instant, u64::from(fault.id));
+        let mut rng = SeededRng::new(seed, Domain::Instant, u64::from(fault.id));
         // A trigger has already chosen the moment.
-        let in_a_job = draws.chance(0.5) && self.plan().faults.contains(fault);
+        let in_a_job = rng.chance(0.5) && self.plan().faults.contains(fault);
         let (armed, at_once) = nodes
             .iter()
             .partition::<Vec<u32>, _>(|node| in_a_job && self.is_running(**node));
-        self.with(|core| core.arm_power_cut(fault, &armed, &mut draws));
+        self.with(|core| core.arm_power_cut(fault, &armed, &mut rng));
         for node in at_once {
             if self.with(|core| core.nodes[node as usize].machine) != Machine::Off {
                 self.end_process(node, Machine::Off);
@@ -474,7 +474,7 @@ impl World {
             | Strike::SyncError(nodes)
             | Strike::LoseDisk { nodes, .. } => {
                 for node in nodes {
-                    if !self.with(|core| core.nodes[node as usize].is_kept_down) {
+                    if !self.with(|core| core.nodes[node as usize].stays_down) {
                         self.start_if_down(node);
                     }
                 }
@@ -507,7 +507,7 @@ impl World {
     /// Keeps a process that has ended down until it is [restarted](World::restart), or the safety phase ends.
     #[doc(hidden)]
     pub fn keep_down(&self, node: u32) {
-        self.with(|core| core.nodes[node as usize].is_kept_down = true);
+        self.with(|core| core.nodes[node as usize].stays_down = true);
     }
 
     fn start_if_down(&self, node: u32) {

@@ -18,7 +18,7 @@ pub(super) struct Gate {
     stopped: AtomicBool,
     skips_destructors: AtomicBool,
     /// Tasks that became runnable while the process was paused.
-    held: Mutex<Vec<Waker>>,
+    deferred: Mutex<Vec<Waker>>,
     /// The generator for the process's kernel entropy, created on first use.
     kernel: Mutex<Option<ChaCha8Rng>>,
 }
@@ -42,7 +42,7 @@ impl Gate {
             alive: AtomicBool::new(true),
             stopped: AtomicBool::new(false),
             skips_destructors: AtomicBool::new(false),
-            held: Mutex::new(Vec::new()),
+            deferred: Mutex::new(Vec::new()),
             kernel: Mutex::new(None),
         }
     }
@@ -77,9 +77,9 @@ impl Gate {
         if !self.is_stopped() {
             return Passage::Open;
         }
-        let mut held = self.lock_held();
-        if !held.iter().any(|waker| waker.will_wake(cx.waker())) {
-            held.push(cx.waker().clone());
+        let mut deferred = self.lock_deferred();
+        if !deferred.iter().any(|waker| waker.will_wake(cx.waker())) {
+            deferred.push(cx.waker().clone());
         }
         Passage::Stopped
     }
@@ -101,13 +101,13 @@ impl Gate {
     }
 
     fn release(&self) {
-        let held = std::mem::take(&mut *self.lock_held());
-        for waker in held {
+        let deferred = std::mem::take(&mut *self.lock_deferred());
+        for waker in deferred {
             waker.wake();
         }
     }
 
-    fn lock_held(&self) -> std::sync::MutexGuard<'_, Vec<Waker>> {
-        self.held.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_deferred(&self) -> std::sync::MutexGuard<'_, Vec<Waker>> {
+        self.deferred.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -88,11 +88,11 @@ impl Core {
         }
     }
 
-    /// Returns the next ephemeral port of `node` for which `taken` is false.
+    /// Returns the next ephemeral port of `node` for which `is_in_use` is false.
     fn free_port(
         &mut self,
         node: u32,
-        taken: impl Fn(&super::core::Node, u16) -> bool,
+        is_in_use: impl Fn(&super::core::Node, u16) -> bool,
     ) -> io::Result<u16> {
         let node = &mut self.nodes[node as usize];
         for _ in EPHEMERAL {
@@ -101,7 +101,7 @@ impl Core {
                 next if next < EPHEMERAL.end => next,
                 _ => EPHEMERAL.start,
             };
-            if !taken(node, port) {
+            if !is_in_use(node, port) {
                 return Ok(port);
             }
         }

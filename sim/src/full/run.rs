@@ -314,7 +314,8 @@ impl Core {
             let side = &sides[end as usize];
             if side.reader.is_some() || side.writer.is_some() {
                 let peer = self.nodes.get(sides[end.other() as usize].node as usize);
-                peers.insert(peer.map_or_else(|| side.remote.to_string(), |it| it.name.clone()));
+                peers
+                    .insert(peer.map_or_else(|| side.remote.to_string(), |node| node.name.clone()));
             }
         }
         let name = &self.nodes[client as usize].name;

@@ -2,9 +2,9 @@
 
 use super::{core::Core, entropy, world::World};
 use crate::{
-    draw::{Domain, Draws, name_hash},
+    draw::{Domain, SeededRng, name_hash},
     plan::Calls,
-    steps::step_draws,
+    steps::step_rng,
 };
 use holdfast_record::{PlannedCall, TimelineEvent};
 use std::{ops::Range, time::Duration};
@@ -19,7 +19,7 @@ pub struct ClientSteps {
     key: u64,
     calls: Calls,
     pause_ms: Range<u64>,
-    pauses: Draws,
+    pauses: SeededRng,
     end: Duration,
     number: Option<u32>,
 }
@@ -41,7 +41,7 @@ impl World {
             key,
             calls: Calls::new(&plan),
             pause_ms,
-            pauses: Draws::new(plan.seed, Domain::Order, key),
+            pauses: SeededRng::new(plan.seed, Domain::Order, key),
             end: self.horizon(),
             number: None,
         }
@@ -86,7 +86,7 @@ impl ClientSteps {
     }
 
     /// Waits for the next step, and returns its random stream. After the last step, waits for the end and returns `None`.
-    pub async fn next(&mut self) -> Option<Draws> {
+    pub async fn next(&mut self) -> Option<SeededRng> {
         self.set_in_step(false);
         let Some((at, number)) = self.schedule().filter(|(at, _)| *at < self.end) else {
             self.world.sleep_until(self.end).await;
@@ -104,7 +104,7 @@ impl ClientSteps {
                 number,
             });
         });
-        Some(step_draws(self.world.plan().seed, self.key, number))
+        Some(step_rng(self.world.plan().seed, self.key, number))
     }
 
     /// Returns the number of the current step. It stays the same when other steps are removed, so it suits as an id.

@@ -29,7 +29,7 @@ impl Core {
             let decoder = connection.decoder.get_or_insert_default();
             decoder.label(end, &payload).into()
         });
-        let side = self.held_side(key, end);
+        let side = self.open_side(key, end);
         assert!(!side.fin_sent, "cannot send a segment after FIN");
         if !side.outstanding() {
             side.progress_at = now;
@@ -68,7 +68,7 @@ impl Core {
         if let Some(label) = label.filter(|_| length > 0 && to != NOWHERE) {
             self.draw_packet(node, to, arrives, || label.into());
         }
-        let segment = &mut self.held_side(key, from).wire[index];
+        let segment = &mut self.open_side(key, from).wire[index];
         segment.flight = if arrives.is_some() {
             Flight::Flying
         } else {
@@ -102,7 +102,7 @@ impl Core {
 
     pub(super) fn arm_timer(&mut self, key: ConnectionKey, end: End) {
         let now = self.now;
-        let side = self.held_side(key, end);
+        let side = self.open_side(key, end);
         if !side.timer {
             side.timer = true;
             let at = now + side.timeout();
@@ -130,8 +130,8 @@ impl Core {
                 }
                 return;
             }
-            Presence::Held if !side.outstanding() && side.writer.is_none() => return,
-            Presence::Held | Presence::Orphan => {}
+            Presence::Open if !side.outstanding() && side.writer.is_none() => return,
+            Presence::Open | Presence::Orphan => {}
         }
         let last_progress = match side.outstanding() {
             true => side.progress_at,
@@ -155,7 +155,7 @@ impl Core {
 
     fn repeat_request(&mut self, key: ConnectionKey) {
         let now = self.now;
-        let side = self.held_side(key, End::Client);
+        let side = self.open_side(key, End::Client);
         if now >= side.progress_at + CONNECTION_TIMEOUT {
             return self.fail_connection(key, End::Client, ErrorKind::TimedOut);
         }
@@ -167,8 +167,8 @@ impl Core {
     /// Retransmits lost segments. Returns false if there were none.
     fn resend_lost(&mut self, key: ConnectionKey, end: End) -> bool {
         let mut any = false;
-        for index in 0..self.held_side(key, end).wire.len() {
-            if self.held_side(key, end).wire[index].flight == Flight::Lost {
+        for index in 0..self.open_side(key, end).wire.len() {
+            if self.open_side(key, end).wire[index].flight == Flight::Lost {
                 any = true;
                 self.counts.retransmissions += 1;
                 self.launch(key, end, index);
@@ -226,7 +226,7 @@ impl Core {
                 self.settle(key);
                 return;
             }
-            Presence::Held | Presence::Orphan => {}
+            Presence::Open | Presence::Orphan => {}
         }
         self.receipt_known(key, at, receipt);
         self.deliver(key, from);
@@ -301,14 +301,14 @@ impl Core {
         match side.presence {
             Presence::Absent => self.reset_unknown(key, at),
             Presence::Connecting => {}
-            Presence::Held | Presence::Orphan => self.receipt_known(key, at, receipt),
+            Presence::Open | Presence::Orphan => self.receipt_known(key, at, receipt),
         }
     }
 
     /// Processes an acknowledgement received by `end`.
     fn receipt_known(&mut self, key: ConnectionKey, end: End, receipt: Receipt) {
         let now = self.now;
-        let side = self.held_side(key, end);
+        let side = self.open_side(key, end);
         side.last_received_at = now;
         if receipt.arrived > side.acked {
             assert!(
@@ -359,8 +359,8 @@ impl Core {
 
     fn granted(&mut self, key: ConnectionKey) {
         let now = self.now;
-        let side = self.held_side(key, End::Client);
-        side.presence = Presence::Held;
+        let side = self.open_side(key, End::Client);
+        side.presence = Presence::Open;
         side.retries = 0;
         side.last_received_at = now;
         let waker = side.reader.take();
@@ -385,8 +385,8 @@ impl Core {
         match self.enqueue_connection(node, local, key) {
             ListenerState::Open => {
                 let now = self.now;
-                let side = self.held_side(key, End::Server);
-                side.presence = Presence::Held;
+                let side = self.open_side(key, End::Server);
+                side.presence = Presence::Open;
                 side.opened = true;
                 side.last_received_at = now;
                 self.send_control(key, End::Server, Control::Grant);

@@ -267,7 +267,7 @@ impl World {
             (node.process.id(), node.disk.clone(), node.gate.clone())
         });
         gate.die();
-        let taken = {
+        let counts = {
             let mut disk = disk.lock().unwrap_or_else(PoisonError::into_inner);
             match machine {
                 Machine::Off => Some(disk.power_cut()),
@@ -277,8 +277,8 @@ impl World {
                 }
             }
         };
-        if let Some(taken) = taken {
-            self.note(node, || taken.to_string());
+        if let Some(counts) = counts {
+            self.note(node, || counts.to_string());
         }
         madsim::runtime::Handle::current().kill(id);
     }

@@ -17,10 +17,10 @@ impl Fingerprint {
     /// Runs these statements, whose rows must have three numbers each.
     pub(super) fn read(
         reader: Reader<'_>,
-        telling: &[&'static str],
+        fingerprint_queries: &[&'static str],
     ) -> Result<Fingerprint, SqlError> {
         let mut numbers = Vec::new();
-        for statement in telling {
+        for statement in fingerprint_queries {
             let rows = reader.all(statement, [], |row| {
                 Ok::<[i64; 3], _>([row.get(0)?, row.get(1)?, row.get(2)?])
             })?;
@@ -87,8 +87,8 @@ mod tests {
     fn a_node_does_not_forget_and_all_are_alike() {
         let mut history = History::default();
         let mut take = |node, when, applied, number| {
-            let taken = history.take(node, when, applied, of(number));
-            taken.err().map(|(property, _)| property)
+            let result = history.take(node, when, applied, of(number));
+            result.err().map(|(property, _)| property)
         };
         assert_eq!(take(0, When::Opened, 0, 0), None);
         assert_eq!(take(0, When::Applied, 3, 7), None);

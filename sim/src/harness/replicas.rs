@@ -1,5 +1,5 @@
 use super::history::{Fingerprint, History};
-use crate::{draw::Draws, full::World};
+use crate::{draw::SeededRng, full::World};
 use holdfast_host::Host;
 use holdfast_raft::Index;
 use holdfast_replica::{Consistency, DiskMachine};
@@ -22,7 +22,7 @@ const LATE_ATTEMPT: Duration = Duration::from_secs(3);
 pub struct Replicas {
     world: World,
     /// Fingerprint queries. Their rows have three numbers each, which nearly every command changes.
-    telling: &'static [&'static str],
+    fingerprint_queries: &'static [&'static str],
     seen: Arc<Mutex<Seen>>,
 }
 
@@ -44,16 +44,16 @@ pub struct Look {
     /// The requested row counts.
     pub rows: Vec<i64>,
     hash: u64,
-    damage: Option<String>,
+    corruption: Option<String>,
 }
 
 impl Replicas {
-    /// Creates the checker for a world's replicas. `telling` lists the queries that fingerprint the tables: their rows
+    /// Creates the checker for a world's replicas. `fingerprint_queries` lists the queries that fingerprint the tables: their rows
     /// have three numbers each, which nearly every command changes.
-    pub fn new(world: &World, telling: &'static [&'static str]) -> Replicas {
+    pub fn new(world: &World, fingerprint_queries: &'static [&'static str]) -> Replicas {
         Replicas {
             world: world.clone(),
-            telling,
+            fingerprint_queries,
             seen: Arc::default(),
         }
     }
@@ -109,10 +109,10 @@ impl Replicas {
     pub async fn read<T: Send + 'static>(
         &self,
         host: &Host,
-        draws: &mut Draws,
+        rng: &mut SeededRng,
         read: impl FnOnce(Reader<'_>) -> Result<T, SqlError> + Send + 'static,
     ) -> Option<T> {
-        let node = draws.range(0, u64::from(self.world.plan().nodes)) as u32;
+        let node = rng.range(0, u64::from(self.world.plan().nodes)) as u32;
         let tables = self.of(node)?;
         let request = tables.read(Consistency::Linearizable, read);
         host.timeout(ATTEMPT, request).await.ok()?.ok()
@@ -174,15 +174,15 @@ impl Replicas {
         loop {
             let mut looks = Vec::new();
             for node in 0..nodes {
-                looks.extend(self.look(host, node, counted).await);
+                looks.extend(self.inspect(host, node, counted).await);
             }
-            let is_equal = looks.iter().all(|look| look.applied == looks[0].applied);
+            let is_equal = looks.iter().all(|state| state.applied == looks[0].applied);
             if looks.len() == nodes as usize && is_equal {
                 self.compare(&looks);
                 return looks.into_iter().next();
             }
             if self.world.now() >= deadline {
-                let applied: Vec<u64> = looks.iter().map(|look| look.applied).collect();
+                let applied: Vec<u64> = looks.iter().map(|state| state.applied).collect();
                 let message =
                     format!("{nodes} replicas did not converge; applied indexes: {applied:?}");
                 self.world.fail("convergence", message, None);
@@ -193,36 +193,41 @@ impl Replicas {
     }
 
     fn compare(&self, looks: &[Look]) {
-        for (node, look) in looks.iter().enumerate() {
-            if let Some(damage) = &look.damage {
+        for (node, state) in looks.iter().enumerate() {
+            if let Some(corruption) = &state.corruption {
                 self.world
-                    .fail("storage", damage.clone(), Some(node as u32));
+                    .fail("storage", corruption.clone(), Some(node as u32));
             }
-            if look.hash != looks[0].hash {
+            if state.hash != looks[0].hash {
                 let message = format!(
                     "after entry {} its tables differ from node 1's: {:?}, {:?}",
-                    look.applied, look.rows, looks[0].rows
+                    state.applied, state.rows, looks[0].rows
                 );
                 self.world.fail("equal-tables", message, Some(node as u32));
             }
         }
     }
 
-    async fn look(&self, host: &Host, node: u32, counted: &'static [&'static str]) -> Option<Look> {
+    async fn inspect(
+        &self,
+        host: &Host,
+        node: u32,
+        counted: &'static [&'static str],
+    ) -> Option<Look> {
         let tables = self.of(node)?;
         let request = tables.with_tables(Consistency::Stale, move |tables, disk, now| {
             let rows = tables.read(disk, now, |reader| {
                 let count = |sql: &&'static str| reader.one(sql, [], |row| row.get::<_, i64>(0));
                 counted.iter().map(count).collect::<Result<Vec<i64>, _>>()
             });
-            let damage = match tables.damage(disk, now) {
-                Ok(damage) => damage,
+            let corruption = match tables.find_corruption(disk, now) {
+                Ok(corruption) => corruption,
                 Err(error) => Some(error.to_string()),
             };
             Look {
                 applied: tables.applied(),
                 hash: tables.content_hash(disk, now).unwrap_or(0),
-                damage,
+                corruption,
                 rows: rows.unwrap_or_default(),
             }
         });
@@ -240,7 +245,7 @@ struct TablesWitness {
 impl Witness for TablesWitness {
     fn stand(&self, when: When, applied: Index, reader: Reader<'_>) {
         // Read errors are reported by the code that needs the data.
-        let Ok(fingerprint) = Fingerprint::read(reader, self.replicas.telling) else {
+        let Ok(fingerprint) = Fingerprint::read(reader, self.replicas.fingerprint_queries) else {
             return;
         };
         let mut seen = self.replicas.seen();

@@ -80,12 +80,16 @@ fn links_differ_and_do_not_disturb_each_other() {
     };
     assert_eq!(busy(0), busy(17));
     let links = links(|profile| profile.variation = 3.0);
-    let least: std::collections::BTreeSet<_> = (0..3)
+    let min_delays: std::collections::BTreeSet<_> = (0..3)
         .flat_map(|from| (0..3).map(move |to| (from, to)))
         .map(|(from, to)| links.links[links.link_index(from, to)].delay_min)
         .collect();
-    assert_eq!(least.len(), 9, "each direction has its own delay");
-    assert!(least.iter().all(|delay| (99_000..=900_000).contains(delay)));
+    assert_eq!(min_delays.len(), 9, "each direction has its own delay");
+    assert!(
+        min_delays
+            .iter()
+            .all(|delay| (99_000..=900_000).contains(delay))
+    );
 }
 
 #[test]
@@ -161,7 +165,7 @@ fn overlapping_faults_compose_and_heal_one_by_one() {
 }
 
 #[test]
-fn what_is_held_arrives_after_its_release() {
+fn what_is_delayed_arrives_after_its_release() {
     let mut links = links(|profile| profile.order = PacketOrder::Independent);
     let (from, to) = (vec![0], vec![1, 2]);
     let until = 1_000 * MS;

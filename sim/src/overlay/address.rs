@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn neighbours_share_a_network_as_they_are_told_to() {
+    fn neighbours_share_a_network_as_configured() {
         let networks = |host_bits| {
             let addresses = Addresses::new(host_bits);
             let network = |index| u32::from(*addresses.address(index).ip()) >> 8;

@@ -76,8 +76,8 @@ fn gather(
         return;
     }
     if depth == Id::BITS {
-        let wanted = entries.iter().filter(|entry| Some(entry.1) != besides);
-        found.extend(wanted.take(count - found.len()));
+        let candidates = entries.iter().filter(|entry| Some(entry.1) != besides);
+        found.extend(candidates.take(count - found.len()));
         return;
     }
     let middle = entries.partition_point(|(id, _)| !id.bit(depth));

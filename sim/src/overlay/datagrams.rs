@@ -63,9 +63,9 @@ mod tests {
         let mut datagrams = Datagrams::default();
         let (a, b) = (datagrams.keep(b"a"), datagrams.keep(b"bb"));
         assert_eq!(datagrams.len(), 2);
-        let taken = datagrams.take(a);
-        assert_eq!(taken, b"a");
-        datagrams.give_back(a, taken);
+        let buffer = datagrams.take(a);
+        assert_eq!(buffer, b"a");
+        datagrams.give_back(a, buffer);
         assert_eq!(datagrams.keep(b"ccc"), a);
         assert_eq!(datagrams.take(a), b"ccc");
         assert_eq!(datagrams.take(b), b"bb");

@@ -1,7 +1,7 @@
 //! Fills routing tables from global knowledge, so that an overlay can start without bootstrapping.
 
 use super::{Adversary, Census, Overlay, Watch, peer::PeerKind};
-use crate::draw::{Domain, Draws};
+use crate::draw::{Domain, SeededRng};
 use holdfast_kademlia::{Id, krpc::Contact};
 
 /// Maximum age of a contact's last response: fifteen minutes, the time for which a contact stays good.
@@ -21,10 +21,10 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
     fn fill_table(&mut self, node: u32, everybody: &Census) {
         let (seed, now, addresses) = (self.setup.seed, self.now, self.addresses);
         let peer = &mut self.peers[node as usize];
-        let PeerKind::Honest(core) = &mut peer.who else {
+        let PeerKind::Honest(core) = &mut peer.kind else {
             return;
         };
-        let mut draws = Draws::new(seed, Domain::Overlay, u64::from(node));
+        let mut rng = SeededRng::new(seed, Domain::Overlay, u64::from(node));
         let config = core.config().clone();
         let mut range = everybody.entries();
         let mut chosen: Vec<usize> = Vec::new();
@@ -45,7 +45,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
                 true => chosen.extend(0..far.len()),
                 false => {
                     while chosen.len() < capacity {
-                        let index = draws.range(0, far.len() as u64) as usize;
+                        let index = rng.range(0, far.len() as u64) as usize;
                         if !chosen.contains(&index) {
                             chosen.push(index);
                         }
@@ -56,7 +56,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
                 let (id, other) = far[*index];
                 let address = addresses.address(other);
                 self.watch.adopted(node, other, id);
-                core.adopt(now - draws.range(0, SPREAD_NS), Contact { id, address });
+                core.adopt(now - rng.range(0, SPREAD_NS), Contact { id, address });
             }
             range = near;
         }

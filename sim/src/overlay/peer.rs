@@ -1,6 +1,6 @@
 //! The simulator's state for one node.
 
-use crate::draw::{Domain, Draws};
+use crate::draw::{Domain, SeededRng};
 use holdfast_kademlia::{Id, Node};
 use rand::RngCore;
 use std::net::SocketAddrV4;
@@ -8,13 +8,13 @@ use std::net::SocketAddrV4;
 /// A node's random number generator. It takes 16 bytes, and each word is a function of seed, node, incarnation and
 /// counter.
 #[derive(Clone, Debug)]
-pub struct Chance(Draws);
+pub struct Chance(SeededRng);
 
 impl Chance {
     /// Creates the generator for one incarnation of a node.
     pub fn new(seed: u64, node: u32, incarnation: u32) -> Self {
         let process = (u64::from(node) << 32) | u64::from(incarnation);
-        Chance(Draws::new(seed, Domain::Entropy, process))
+        Chance(SeededRng::new(seed, Domain::Entropy, process))
     }
 }
 
@@ -50,7 +50,7 @@ pub(super) enum PeerKind {
 #[derive(Clone, Debug)]
 pub(super) struct Peer {
     pub id: Id,
-    pub who: PeerKind,
+    pub kind: PeerKind,
     pub chance: Chance,
     pub incarnation: u32,
     /// Whether all its outgoing datagrams are dropped.

@@ -29,8 +29,8 @@ pub struct Links {
 impl Links {
     /// Returns the one-way delay between two nodes without jitter, in nanoseconds.
     #[inline]
-    pub fn delay(&self, seed: u64, one: u32, other: u32) -> u64 {
-        let pair = (u64::from(one.min(other)) << 32) | u64::from(one.max(other));
+    pub fn delay(&self, seed: u64, node: u32, other: u32) -> u64 {
+        let pair = (u64::from(node.min(other)) << 32) | u64::from(node.max(other));
         let (low, high) = self.delay_ns;
         low + below(draw(seed, Domain::Link, pair, 0), high - low + 1)
     }

@@ -232,12 +232,12 @@ impl<E: Copy> Streams<E> {
             return;
         }
         let (seed, now, links) = (self.seed, self.now, self.links);
-        let way = (u64::from(from) << 32) | u64::from(to);
+        let link = (u64::from(from) << 32) | u64::from(to);
         let mut delay = links.delay(seed, from, to);
         if links.jitter_ns > 0 {
-            delay += below(draw(seed, Domain::Stream, way, now), links.jitter_ns + 1);
+            delay += below(draw(seed, Domain::Stream, link, now), links.jitter_ns + 1);
         }
-        if links.loss > 0.0 && unit(draw(seed, Domain::Packet, way, now)) < links.loss {
+        if links.loss > 0.0 && unit(draw(seed, Domain::Packet, link, now)) < links.loss {
             delay += RETRANSMISSION_NS;
         }
         far.busy_until = far.busy_until.max(now + delay);

@@ -38,11 +38,13 @@ fn look_up(overlay: &mut Overlay, count: usize) -> Vec<(u32, Finished<std::net::
         overlay.run_until(overlay.now() + SECOND);
     }
     overlay.run_until(overlay.now() + 60 * SECOND);
-    let told = overlay.take_told();
-    let ends = told.into_iter().filter_map(|told| match told.event {
-        Event::Finished(finished) => Some((told.node, *finished)),
-        _ => None,
-    });
+    let reported = overlay.take_events();
+    let ends = reported
+        .into_iter()
+        .filter_map(|reported| match reported.event {
+            Event::Finished(finished) => Some((reported.node, *finished)),
+            _ => None,
+        });
     ends.collect()
 }
 
@@ -52,14 +54,14 @@ fn lookups_among_nodes_that_know_each_other_find_the_closest() {
     let ends = look_up(&mut overlay, 50);
     assert_eq!(ends.len(), 50);
     for (node, end) in &ends {
-        let truth = overlay.census().closest(end.target, 8, Some(*node));
+        let expected = overlay.census().closest(end.target, 8, Some(*node));
         let found: Vec<_> = end.closest.iter().map(|contact| contact.id).collect();
-        let truth: Vec<_> = truth.iter().map(|(id, _)| *id).collect();
-        assert_eq!(found, truth);
+        let expected: Vec<_> = expected.iter().map(|(id, _)| *id).collect();
+        assert_eq!(found, expected);
         assert!(end.path <= end.found_after && end.hops >= 1);
-        let least = 2 * 20_000_000 * u64::from(end.hops);
-        let most = 2 * 100_000_000 * u64::from(end.hops);
-        assert!((least..=most).contains(&end.path), "{end:?}");
+        let min = 2 * 20_000_000 * u64::from(end.hops);
+        let max = 2 * 100_000_000 * u64::from(end.hops);
+        assert!((min..=max).contains(&end.path), "{end:?}");
     }
     for (_, node) in overlay.nodes() {
         node.check();
@@ -77,15 +79,15 @@ fn a_seed_means_one_run_and_a_copy_goes_on_as_the_original_does() {
         overlay.run_until(BEGIN + 300 * SECOND);
         overlay
     };
-    let mut one = run(7);
-    assert_eq!(one.hash(), run(7).hash());
-    assert_ne!(one.hash(), run(8).hash());
-    let mut copy = one.clone();
-    for overlay in [&mut one, &mut copy] {
+    let mut first = run(7);
+    assert_eq!(first.hash(), run(7).hash());
+    assert_ne!(first.hash(), run(8).hash());
+    let mut copy = first.clone();
+    for overlay in [&mut first, &mut copy] {
         overlay.run_until(BEGIN + 400 * SECOND);
     }
-    assert_eq!(one.hash(), copy.hash());
-    assert_eq!(one.counts(), copy.counts());
+    assert_eq!(first.hash(), copy.hash());
+    assert_eq!(first.counts(), copy.counts());
 }
 
 #[test]
@@ -100,14 +102,14 @@ fn an_overlay_grows_by_joining_alone() {
     overlay.run_until(overlay.now() + 60 * SECOND);
     let ends = look_up(&mut overlay, 40);
     let right = ends.iter().filter(|(node, end)| {
-        let truth = overlay.census().closest(end.target, 1, Some(*node));
-        end.closest.first().map(|contact| contact.id) == truth.first().map(|(id, _)| *id)
+        let expected = overlay.census().closest(end.target, 1, Some(*node));
+        end.closest.first().map(|contact| contact.id) == expected.first().map(|(id, _)| *id)
     });
     assert_eq!(right.count(), 40);
 }
 
 #[test]
-fn the_dead_and_the_mute_are_not_heard_and_halves_are_apart() {
+fn nothing_is_received_from_the_dead_or_the_mute_and_halves_are_apart() {
     let mut overlay = filled(5, 100);
     overlay.kill(3);
     overlay.set_mute(4, true);

@@ -67,18 +67,18 @@ impl Wires {
             self.counts.blocked += 1;
             return;
         }
-        let way = (u64::from(from) << 32) | u64::from(to);
+        let link = (u64::from(from) << 32) | u64::from(to);
         let Links {
             jitter_ns, loss, ..
         } = self.links;
         // The time serves as the draw counter, so no state is needed and pairs are independent.
-        if loss > 0.0 && unit(draw(self.seed, Domain::Packet, way, now)) < loss {
+        if loss > 0.0 && unit(draw(self.seed, Domain::Packet, link, now)) < loss {
             self.counts.lost += 1;
             return;
         }
         let mut delay = self.links.delay(self.seed, from, to);
         if jitter_ns > 0 {
-            delay += below(draw(self.seed, Domain::Stream, way, now), jitter_ns + 1);
+            delay += below(draw(self.seed, Domain::Stream, link, now), jitter_ns + 1);
         }
         let datagram = self.datagrams.keep(datagram);
         let event = Event::Arrive { from, to, datagram };

@@ -7,12 +7,13 @@ use super::{
     wires::{Event, Wires, below},
 };
 use crate::{
-    draw::{Domain, Draws, bytes_hash},
+    draw::{Domain, SeededRng, bytes_hash},
     heap::{EventHeap, Ties},
     trace::Trace,
 };
 use holdfast_kademlia::{
-    Config, Event as NodeEvent, Id, LookupId, Node, Outbox, Refused, Request, Sibling, secure_id,
+    Config, Event as NodeEvent, Id, LookupError, LookupId, Node, Outbox, Request, Sibling,
+    secure_id,
 };
 use std::net::SocketAddrV4;
 
@@ -61,7 +62,7 @@ pub struct Overlay<A = super::Honest, W = ()> {
     reported_events: Vec<Ended>,
     /// The mean session length in nanoseconds, while churn is enabled.
     session_ns: Option<u64>,
-    choices: Draws,
+    choices: SeededRng,
 }
 
 impl<A: Adversary, W: Watch> Overlay<A, W> {
@@ -89,7 +90,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
             watch,
             reported_events: Vec::new(),
             session_ns: None,
-            choices: Draws::new(seed, Domain::Overlay, u64::MAX),
+            choices: SeededRng::new(seed, Domain::Overlay, u64::MAX),
             setup,
         }
     }
@@ -171,7 +172,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
 
     /// Returns a node if it is honest and alive.
     pub fn node(&self, node: u32) -> Option<&Node<SocketAddrV4>> {
-        match &self.peers.get(node as usize)?.who {
+        match &self.peers.get(node as usize)?.kind {
             PeerKind::Honest(core) => Some(core),
             _ => None,
         }
@@ -180,7 +181,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
     /// Returns all live honest nodes, including muted ones.
     pub fn nodes(&self) -> impl Iterator<Item = (u32, &Node<SocketAddrV4>)> {
         let peers = self.peers.iter().enumerate();
-        peers.filter_map(|(node, peer)| match &peer.who {
+        peers.filter_map(|(node, peer)| match &peer.kind {
             PeerKind::Honest(core) => Some((node as u32, &**core)),
             _ => None,
         })
@@ -197,7 +198,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
     /// Returns whether the adversary controls a node.
     pub fn is_adversary(&self, node: u32) -> bool {
         matches!(
-            self.peers.get(node as usize).map(|peer| &peer.who),
+            self.peers.get(node as usize).map(|peer| &peer.kind),
             Some(PeerKind::Adversary)
         )
     }
@@ -213,7 +214,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
     }
 
     /// Takes the events that nodes have reported since the last call, in order.
-    pub fn take_told(&mut self) -> Vec<Ended> {
+    pub fn take_events(&mut self) -> Vec<Ended> {
         std::mem::take(&mut self.reported_events)
     }
 
@@ -248,7 +249,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         let node = self.len();
         self.peers.push(Peer {
             id: Id::ZERO,
-            who: PeerKind::Dead,
+            kind: PeerKind::Dead,
             chance: Chance::new(self.setup.seed, node, 0),
             incarnation: 0,
             is_mute: false,
@@ -273,7 +274,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         let peer = &mut self.peers[node as usize];
         peer.id = id;
         peer.chance = chance;
-        peer.who = PeerKind::Honest(Box::new(core));
+        peer.kind = PeerKind::Honest(Box::new(core));
         peer.timer = Timer::UNSET;
         self.wires.counts.came += 1;
         let words = id_word(id);
@@ -326,7 +327,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         let node = self.len();
         self.peers.push(Peer {
             id,
-            who: PeerKind::Adversary,
+            kind: PeerKind::Adversary,
             chance: Chance::new(self.setup.seed, node, 0),
             incarnation: 0,
             is_mute: false,
@@ -359,10 +360,10 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
 
     fn die(&mut self, node: u32) {
         let peer = &mut self.peers[node as usize];
-        if matches!(peer.who, PeerKind::Dead) {
+        if matches!(peer.kind, PeerKind::Dead) {
             return;
         }
-        peer.who = PeerKind::Dead;
+        peer.kind = PeerKind::Dead;
         peer.timer = Timer::UNSET;
         self.wires.counts.died += 1;
         self.wires.trace.record(self.now, node, kind::DIE, 0, 0);
@@ -375,7 +376,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
     pub fn come_back(&mut self, node: u32) {
         let peer = &mut self.peers[node as usize];
         assert!(
-            matches!(peer.who, PeerKind::Dead),
+            matches!(peer.kind, PeerKind::Dead),
             "only a dead node can be restarted"
         );
         peer.incarnation += 1;
@@ -387,7 +388,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
     /// Sets whether an honest node's outgoing datagrams are dropped. The node is not notified.
     pub fn set_mute(&mut self, node: u32, is_mute: bool) {
         let peer = &mut self.peers[node as usize];
-        if peer.is_mute == is_mute || !matches!(peer.who, PeerKind::Honest(_)) {
+        if peer.is_mute == is_mute || !matches!(peer.kind, PeerKind::Honest(_)) {
             return;
         }
         peer.is_mute = is_mute;
@@ -447,7 +448,11 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
     }
 
     /// Starts a lookup on a node. Returns `None` if it is not a live honest node.
-    pub fn look_up(&mut self, node: u32, request: Request) -> Option<Result<LookupId, Refused>> {
+    pub fn look_up(
+        &mut self,
+        node: u32,
+        request: Request,
+    ) -> Option<Result<LookupId, LookupError>> {
         self.act(node, |core, now, chance, out| {
             core.start(now, request, chance, out)
         })
@@ -472,8 +477,8 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
     fn plan_leave(&mut self, node: u32, mean: u64) {
         let incarnation = self.peers[node as usize].incarnation;
         let entity = (u64::from(incarnation) << 32) | u64::from(node);
-        let mut draws = Draws::new(self.setup.seed ^ 1, Domain::Overlay, entity);
-        let at = self.now + draws.exponential(mean);
+        let mut rng = SeededRng::new(self.setup.seed ^ 1, Domain::Overlay, entity);
+        let at = self.now + rng.exponential(mean);
         let event = Event::Leave { node, incarnation };
         self.wires.heap.push(at, event);
     }
@@ -513,7 +518,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
             Event::Wake { node } => self.wake(node),
             Event::Leave { node, incarnation } => {
                 let is_it = self.peers[node as usize].incarnation == incarnation;
-                let lives = matches!(self.peers[node as usize].who, PeerKind::Honest(_));
+                let lives = matches!(self.peers[node as usize].kind, PeerKind::Honest(_));
                 if self.session_ns.is_some() && is_it && lives {
                     self.kill(node);
                     let new = self.add();
@@ -528,7 +533,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         let now = self.now;
         let address = self.addresses.address(from);
         let peer = &mut self.peers[to as usize];
-        match &mut peer.who {
+        match &mut peer.kind {
             PeerKind::Dead => self.wires.counts.unheard += 1,
             PeerKind::Honest(core) => {
                 self.wires.counts.delivered += 1;
@@ -545,7 +550,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
                     &mut self.out,
                 );
                 self.flush(to);
-                if let PeerKind::Honest(core) = &self.peers[to as usize].who {
+                if let PeerKind::Honest(core) = &self.peers[to as usize].kind {
                     self.watch.acted(now, to, core);
                 }
                 self.arm(to);
@@ -565,7 +570,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
     fn wake(&mut self, node: u32) {
         let now = self.now;
         let peer = &mut self.peers[node as usize];
-        match &mut peer.who {
+        match &mut peer.kind {
             PeerKind::Dead => self.wires.counts.stale += 1,
             PeerKind::Honest(core) => {
                 if !peer.timer.ring(now) {
@@ -598,7 +603,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
     ) -> Option<T> {
         let now = self.now;
         let peer = self.peers.get_mut(node as usize)?;
-        let PeerKind::Honest(core) = &mut peer.who else {
+        let PeerKind::Honest(core) = &mut peer.kind else {
             return None;
         };
         self.watch.woken(now, node);
@@ -612,7 +617,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
     #[inline]
     pub(super) fn arm(&mut self, node: u32) {
         let peer = &mut self.peers[node as usize];
-        let PeerKind::Honest(core) = &peer.who else {
+        let PeerKind::Honest(core) = &peer.kind else {
             return;
         };
         // Never reschedule for the current instant, or a node could keep time from advancing.

@@ -62,12 +62,12 @@ pub fn strike(strike: &Strike, name: impl Fn(u32) -> String) -> String {
             names(of)
         }
         Strike::LoseDisk { nodes: of, loss } => {
-            let what = match loss {
+            let description = match loss {
                 Loss::Everything => "everything",
                 Loss::Log => "the log",
                 Loss::Vote => "term and vote",
             };
-            format!("{} loses {what}", names(of))
+            format!("{} loses {description}", names(of))
         }
         Strike::SlowDisk { nodes: of, factor } => format!("{}, {factor} times as slow", names(of)),
         Strike::ClockStep {

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{
     clock::ClockProfile,
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
 };
 use std::collections::BTreeMap;
 
@@ -41,13 +41,13 @@ impl FaultPlan {
     /// Like [`draw`](Self::draw). Also returns the recipe of each fault, by id.
     #[doc(hidden)]
     pub fn draw_with_recipes(seed: u64, menu: &Menu) -> (FaultPlan, BTreeMap<u32, Recipe>) {
-        let part = |part: Part| Draws::new(seed, Domain::Plan, part as u64);
+        let part = |part: Part| SeededRng::new(seed, Domain::Plan, part as u64);
         let mut shape = part(Part::Shape);
         let members = *shape.pick(&menu.node_counts);
         let extra_nodes = draw_extra_nodes(&mut part(Part::ExtraNodes), menu);
         let nodes = members + extra_nodes;
-        let mut clock_draws = part(Part::Clocks);
-        let drift = drift_bound(&mut clock_draws, menu);
+        let mut clock_rng = part(Part::Clocks);
+        let drift = drift_bound(&mut clock_rng, menu);
         let mut plan = FaultPlan {
             version: PLAN_VERSION,
             scenario: menu.scenario.clone(),
@@ -63,7 +63,7 @@ impl FaultPlan {
             liveness_ns: menu.liveness_ns,
             network: network(&mut part(Part::Network), menu),
             disk: disk(&mut part(Part::Disk)),
-            clocks: clocks(&mut clock_draws, menu, drift, nodes),
+            clocks: clocks(&mut clock_rng, menu, drift, nodes),
             drift_bound_ppm: drift,
             faults: Vec::new(),
             // With spare nodes, the final membership is not known yet.
@@ -87,7 +87,7 @@ impl FaultPlan {
     /// Returns a variant of this plan: identical until `at_ns`, with new faults from just after that time. `variant`
     /// seeds the new faults. [`Menu::max_down`] limits only the new faults.
     pub fn vary(&self, menu: &Menu, at_ns: u64, variant: u64) -> FaultPlan {
-        let mut shape = Draws::new(variant, Domain::Plan, Part::Shape as u64);
+        let mut shape = SeededRng::new(variant, Domain::Plan, Part::Shape as u64);
         let from = at_ns + shape.magnitude(10 * US, menu.tempo_ns.max(MS));
         let mut plan = self.clone();
         plan.faults.retain(|fault| fault.at_ns <= at_ns);
@@ -101,124 +101,124 @@ impl FaultPlan {
     }
 }
 
-fn swarm_options(draws: &mut Draws, menu: &Menu) -> Vec<SwarmOption> {
-    let on = menu.twists.iter().filter(|(_, share)| draws.chance(*share));
+fn swarm_options(rng: &mut SeededRng, menu: &Menu) -> Vec<SwarmOption> {
+    let on = menu.twists.iter().filter(|(_, share)| rng.chance(*share));
     on.map(|(option, _)| *option).collect()
 }
 
 /// Draws a probability rounded to millionths, so that it round-trips through JSON.
-fn chance(draws: &mut Draws, low: f64, high: f64) -> f64 {
-    let millionths = (low + draws.unit() * (high - low)) * 1e6;
+fn chance(rng: &mut SeededRng, low: f64, high: f64) -> f64 {
+    let millionths = (low + rng.unit() * (high - low)) * 1e6;
     millionths.round() / 1e6
 }
 
 /// Draws a rate that is zero in half of the seeds, and log-uniform otherwise.
-fn swarm_rate(draws: &mut Draws, highest: f64) -> f64 {
+fn swarm_rate(rng: &mut SeededRng, highest: f64) -> f64 {
     let millionths = (highest * 1e6) as u64;
-    let on = draws.chance(0.5);
+    let on = rng.chance(0.5);
     match on && millionths > 0 {
-        true => draws.magnitude(1_000.min(millionths), millionths) as f64 / 1e6,
+        true => rng.magnitude(1_000.min(millionths), millionths) as f64 / 1e6,
         false => 0.0,
     }
 }
 
-fn network(draws: &mut Draws, menu: &Menu) -> NetworkProfile {
+fn network(rng: &mut SeededRng, menu: &Menu) -> NetworkProfile {
     let max = menu.max_delay_ns.max(200 * US);
-    let mean = draws.magnitude(100 * US, max);
+    let mean = rng.magnitude(100 * US, max);
     // The share of the mean that is jitter ranges from none to nearly all.
-    let tail = (mean as f64 * draws.unit()) as u64;
+    let tail = (mean as f64 * rng.unit()) as u64;
     NetworkProfile {
         delay_min_ns: mean - tail,
         delay_tail_ns: tail,
-        variation: match draws.chance(0.5) {
-            true => chance(draws, 1.0, 4.0),
+        variation: match rng.chance(0.5) {
+            true => chance(rng, 1.0, 4.0),
             false => 1.0,
         },
-        loss: swarm_rate(draws, menu.max_loss),
-        duplication: swarm_rate(draws, menu.max_duplication),
-        duplicate_within_ns: draws.magnitude(MS, menu.max_duplicate_ns.max(MS)),
-        order: match draws.chance(0.6) {
+        loss: swarm_rate(rng, menu.max_loss),
+        duplication: swarm_rate(rng, menu.max_duplication),
+        duplicate_within_ns: rng.magnitude(MS, menu.max_duplicate_ns.max(MS)),
+        order: match rng.chance(0.6) {
             true => PacketOrder::Independent,
             false => PacketOrder::Sent,
         },
-        bytes_per_second: draws
+        bytes_per_second: rng
             .chance(0.15)
-            .then(|| draws.magnitude(2_000_000, 1_000_000_000)),
+            .then(|| rng.magnitude(2_000_000, 1_000_000_000)),
     }
 }
 
-fn disk(draws: &mut Draws) -> DiskProfile {
-    let sync = draws.magnitude(20 * US, 4 * MS);
-    let tail = (sync as f64 * draws.unit()) as u64;
+fn disk(rng: &mut SeededRng) -> DiskProfile {
+    let sync = rng.magnitude(20 * US, 4 * MS);
+    let tail = (sync as f64 * rng.unit()) as u64;
     DiskProfile {
-        read_ns: draws.magnitude(US, 200 * US),
-        write_ns: draws.magnitude(US, 20 * US),
+        read_ns: rng.magnitude(US, 200 * US),
+        write_ns: rng.magnitude(US, 20 * US),
         sync_min_ns: sync - tail,
         sync_tail_ns: tail,
-        sector_ns: draws.magnitude(100, 5 * US),
-        short_io: match draws.chance(0.25) {
-            true => chance(draws, 0.001, 0.2),
+        sector_ns: rng.magnitude(100, 5 * US),
+        short_io: match rng.chance(0.25) {
+            true => chance(rng, 0.001, 0.2),
             false => 0.0,
         },
-        write_back: match draws.chance(0.5) {
-            true => chance(draws, 0.01, 0.5),
+        write_back: match rng.chance(0.5) {
+            true => chance(rng, 0.01, 0.5),
             false => 0.0,
         },
-        power_cut: power_cut(draws),
+        power_cut: power_cut(rng),
         ..DiskProfile::default()
     }
 }
 
-fn power_cut(draws: &mut Draws) -> PowerCutProfile {
+fn power_cut(rng: &mut SeededRng) -> PowerCutProfile {
     let mut weights = [0.0; 4];
     // Loss is always enabled, since it is the most common effect of a power cut.
     let always = 1;
     for (index, weight) in weights.iter_mut().enumerate() {
-        let drawn = chance(draws, 0.5, 4.0);
-        if draws.chance(0.7) || index == always {
+        let drawn = chance(rng, 0.5, 4.0);
+        if rng.chance(0.7) || index == always {
             *weight = drawn;
         }
     }
     let [keep, lose, tear, garbage] = weights;
     PowerCutProfile {
-        lose_all: chance(draws, 0.1, 0.7),
-        keep_all: chance(draws, 0.0, 0.1),
+        lose_all: chance(rng, 0.1, 0.7),
+        keep_all: chance(rng, 0.0, 0.1),
         keep,
         lose,
         tear,
         garbage,
-        keep_length: chance(draws, 0.1, 0.9),
-        keep_name: chance(draws, 0.1, 0.9),
-        names_in_order: chance(draws, 0.0, 1.0),
+        keep_length: chance(rng, 0.1, 0.9),
+        keep_name: chance(rng, 0.1, 0.9),
+        names_in_order: chance(rng, 0.0, 1.0),
     }
 }
 
 /// Draws the drift bound: either typical of a quartz oscillator, or anything up to the menu's maximum.
-fn drift_bound(draws: &mut Draws, menu: &Menu) -> u32 {
+fn drift_bound(rng: &mut SeededRng, menu: &Menu) -> u32 {
     let (usual, max) = (
         u64::from(menu.max_drift_ppm.clamp(1, 200)),
         u64::from(menu.max_drift_ppm),
     );
-    let large = draws.magnitude(usual, max.max(usual)) as u32;
-    let largest = draws.chance(0.5);
-    match draws.chance(0.5) {
+    let large = rng.magnitude(usual, max.max(usual)) as u32;
+    let largest = rng.chance(0.5);
+    match rng.chance(0.5) {
         true if largest => menu.max_drift_ppm,
         true => large.min(menu.max_drift_ppm),
         false => (usual as u32).min(menu.max_drift_ppm),
     }
 }
 
-fn clocks(draws: &mut Draws, menu: &Menu, bound: u32, nodes: u32) -> Vec<ClockProfile> {
-    let (wrong, drifting) = (draws.chance(0.5), draws.chance(0.5));
-    let extreme = draws.chance(0.3);
+fn clocks(rng: &mut SeededRng, menu: &Menu, bound: u32, nodes: u32) -> Vec<ClockProfile> {
+    let (skewed, drifting) = (rng.chance(0.5), rng.chance(0.5));
+    let extreme = rng.chance(0.3);
     let bound = i64::from(bound);
     (0..nodes)
         .map(|_| {
-            let (sign, offset) = (draws.chance(0.5), draws.unit() * menu.max_step_ns as f64);
-            let drift = draws.range(0, 2 * bound as u64 + 1) as i64 - bound;
+            let (sign, offset) = (rng.chance(0.5), rng.unit() * menu.max_step_ns as f64);
+            let drift = rng.range(0, 2 * bound as u64 + 1) as i64 - bound;
             let offset = if sign { offset } else { -offset };
             ClockProfile {
-                offset_ns: if wrong { offset as i64 } else { 0 },
+                offset_ns: if skewed { offset as i64 } else { 0 },
                 drift_ppm: match (drifting, extreme) {
                     (true, true) => (bound * drift.signum()) as i32,
                     (true, false) => drift as i32,
@@ -230,29 +230,29 @@ fn clocks(draws: &mut Draws, menu: &Menu, bound: u32, nodes: u32) -> Vec<ClockPr
 }
 
 /// Draws the number of nodes that are not initial members.
-fn draw_extra_nodes(draws: &mut Draws, menu: &Menu) -> u32 {
-    let some = draws.range(1, 3) as u32;
-    match draws.chance(menu.spares) {
+fn draw_extra_nodes(rng: &mut SeededRng, menu: &Menu) -> u32 {
+    let some = rng.range(1, 3) as u32;
+    match rng.chance(menu.spares) {
         true => some,
         false => 0,
     }
 }
 
 /// Draws a minority of nodes that stay faulty.
-fn outcasts(draws: &mut Draws, menu: &Menu, nodes: u32) -> Vec<Outcast> {
+fn outcasts(rng: &mut SeededRng, menu: &Menu, nodes: u32) -> Vec<Outcast> {
     let max = u64::from(nodes.saturating_sub(1) / 2);
-    let count = draws.range(0, max.max(1)) as usize + 1;
-    if !draws.chance(menu.outcasts) || max == 0 {
+    let count = rng.range(0, max.max(1)) as usize + 1;
+    if !rng.chance(menu.outcasts) || max == 0 {
         return Vec::new();
     }
     let mut order: Vec<u32> = (0..nodes).collect();
-    draws.shuffle(&mut order);
+    rng.shuffle(&mut order);
     let (outcasts, core) = order.split_at(count);
     let mut outcasts: Vec<Outcast> = outcasts
         .iter()
         .map(|node| Outcast {
             node: *node,
-            kind: match draws.range(0, 5) {
+            kind: match rng.range(0, 5) {
                 0 => Affliction::Down,
                 1 => Affliction::Deaf,
                 2 => Affliction::Mute,
@@ -267,18 +267,18 @@ fn outcasts(draws: &mut Draws, menu: &Menu, nodes: u32) -> Vec<Outcast> {
 }
 
 /// Draws the recipes enabled for one seed, each with its weight.
-fn swarm(draws: &mut Draws, menu: &Menu) -> Vec<(Recipe, u64)> {
+fn swarm(rng: &mut SeededRng, menu: &Menu) -> Vec<(Recipe, u64)> {
     // Some seeds enable nearly all recipes, and some only one.
-    let appetite = chance(draws, 0.15, 0.9);
+    let appetite = chance(rng, 0.15, 0.9);
     let mut chosen = Vec::new();
     for recipe in &menu.recipes {
-        let weight = draws.range(1, 6);
-        if draws.chance(appetite) {
+        let weight = rng.range(1, 6);
+        if rng.chance(appetite) {
             chosen.push((*recipe, weight));
         }
     }
     if chosen.is_empty() && !menu.recipes.is_empty() {
-        chosen.push((*draws.pick(&menu.recipes), 1));
+        chosen.push((*rng.pick(&menu.recipes), 1));
     }
     chosen
 }
@@ -286,7 +286,7 @@ fn swarm(draws: &mut Draws, menu: &Menu) -> Vec<(Recipe, u64)> {
 /// Draws faults for the nodes and clocks of `plan`. They begin at `from`, or soon after the start.
 fn faults(
     seed: u64,
-    shape: &mut Draws,
+    shape: &mut SeededRng,
     menu: &Menu,
     plan: &FaultPlan,
     from: Option<u64>,
@@ -304,8 +304,8 @@ fn faults(
     let mut at = from.unwrap_or_else(|| shape.range(menu.tempo_ns, 10 * menu.tempo_ns + 1));
     let mut number = 0;
     while at < menu.horizon_ns {
-        let mut draws = Draws::new(seed, Domain::Plan, Part::Episode as u64 + number);
-        let mut lot = draws.range(0, total);
+        let mut rng = SeededRng::new(seed, Domain::Plan, Part::Episode as u64 + number);
+        let mut lot = rng.range(0, total);
         let (recipe, _) = recipes
             .iter()
             .find(|(_, weight)| match lot < *weight {
@@ -316,11 +316,11 @@ fn faults(
                 }
             })
             .expect("the drawn value is below the sum of weights");
-        let end = episodes.add_episode(*recipe, at, &mut draws);
+        let end = episodes.add_episode(*recipe, at, &mut rng);
         // The next episode starts either right after this one starts, or after a gap.
-        at = match draws.chance(haste) {
-            true => at + draws.magnitude(menu.tempo_ns / 10 + 1, 4 * menu.tempo_ns + 1),
-            false => end.min(at + gap) + draws.exponential(gap),
+        at = match rng.chance(haste) {
+            true => at + rng.magnitude(menu.tempo_ns / 10 + 1, 4 * menu.tempo_ns + 1),
+            false => end.min(at + gap) + rng.exponential(gap),
         };
         number += 1;
     }

@@ -1,7 +1,7 @@
 //! Individual faults: their kinds and targets, and their resolution to nodes once the leader is known.
 
 use crate::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     link::Disturbance,
 };
 use serde::{Deserialize, Serialize};
@@ -333,7 +333,7 @@ impl Fault {
         let mut resolver = TargetResolver {
             nodes,
             leader,
-            draws: Draws::new(seed, Domain::Target, u64::from(self.id)),
+            rng: SeededRng::new(seed, Domain::Target, u64::from(self.id)),
         };
         match &self.kind {
             FaultKind::Partition { side } => Strike::Network(Disturbance::Partition {
@@ -402,7 +402,7 @@ impl Fault {
 pub(super) struct TargetResolver {
     pub nodes: u32,
     pub leader: Option<u32>,
-    pub draws: Draws,
+    pub rng: SeededRng,
 }
 
 impl TargetResolver {
@@ -420,11 +420,11 @@ impl TargetResolver {
 
     /// Resolves the bridge node. It is chosen outside `side`, since a bridge within the side would block nothing.
     pub fn bridge(&mut self, target: Target, side: &[u32]) -> u32 {
-        let bridge = self.one(target, side);
+        let bridge = self.resolve_one(target, side);
         if matches!(target, Target::Node(_)) || !side.contains(&bridge) {
             return bridge;
         }
-        self.one(Target::Follower, side)
+        self.resolve_one(Target::Follower, side)
     }
 
     pub fn nodes_beside(&mut self, targets: &[Target], others: &[u32]) -> Vec<u32> {
@@ -434,7 +434,7 @@ impl TargetResolver {
             hit.extend(&nodes);
             match target {
                 Target::All => nodes.extend(0..self.nodes),
-                target => nodes.push(self.one(*target, &hit)),
+                target => nodes.push(self.resolve_one(*target, &hit)),
             }
         }
         nodes.sort_unstable();
@@ -444,13 +444,13 @@ impl TargetResolver {
 
     /// Resolves one target. A random choice avoids the nodes in `hit` if possible. Each symbolic target consumes
     /// exactly one draw, so that later choices do not depend on which node is leader.
-    fn one(&mut self, target: Target, hit: &[u32]) -> u32 {
+    fn resolve_one(&mut self, target: Target, hit: &[u32]) -> u32 {
         let leader = match target {
             Target::Node(node) => return node,
             Target::Leader => None,
             Target::Follower | Target::All => self.leader,
         };
-        let bits = self.draws.bits();
+        let bits = self.rng.bits();
         if let (Target::Leader, Some(leader)) = (target, self.leader) {
             return leader;
         }

@@ -17,7 +17,7 @@ mod read;
 mod recipe;
 mod shrink;
 mod swarm_option;
-mod turn;
+mod turning_point;
 
 pub use crate::compat::plan_aliases::*;
 pub use calls::Calls;
@@ -29,7 +29,7 @@ pub use partition::{GroupMember, Partition};
 pub use profile::{DiskProfile, NetworkProfile, PacketOrder, PowerCutProfile};
 pub use shrink::{PlanTrial, Trial, shrink, shrink_plan};
 pub use swarm_option::SwarmOption;
-pub use turn::turn;
+pub use turning_point::turn;
 
 use crate::clock::ClockProfile;
 use holdfast_record::{Lane, PlannedCall};

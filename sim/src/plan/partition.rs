@@ -75,13 +75,13 @@ impl Partition {
         leader: Option<u32>,
         regions: &std::collections::BTreeMap<String, Vec<u32>>,
     ) -> Vec<Vec<u32>> {
-        use crate::draw::{Domain, Draws};
+        use crate::draw::{Domain, SeededRng};
 
         let mut resolver = super::fault::TargetResolver {
             nodes: plan.nodes,
             leader,
             // The time identifies the event when others are removed.
-            draws: Draws::new(plan.seed, Domain::Target, 1 << 63 | at_ns),
+            rng: SeededRng::new(plan.seed, Domain::Target, 1 << 63 | at_ns),
         };
         let mut groups = vec![Vec::new(); self.groups.len()];
         let mut roles = Vec::new();

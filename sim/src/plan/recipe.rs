@@ -1,7 +1,7 @@
 //! Expands each recipe into an episode of faults.
 
 use super::{Fault, FaultKind, Loss, Menu, Recipe, Target};
-use crate::draw::Draws;
+use crate::draw::SeededRng;
 
 const MS: u64 = 1_000_000;
 
@@ -31,47 +31,47 @@ impl<'a> Episodes<'a> {
     }
 
     /// Adds one episode starting at `at`. Returns the time at which its last fault begins or ends.
-    pub(super) fn add_episode(&mut self, recipe: Recipe, at: u64, draws: &mut Draws) -> u64 {
+    pub(super) fn add_episode(&mut self, recipe: Recipe, at: u64, rng: &mut SeededRng) -> u64 {
         self.recipe = recipe;
         match recipe {
-            Recipe::Partition => self.partition(at, draws),
-            Recipe::Flap => self.flap(at, draws),
-            Recipe::Bridge => self.bridge(at, draws),
-            Recipe::OneWay => self.one_way(at, draws),
-            Recipe::Depose => self.depose(at, draws),
-            Recipe::Ambush => self.ambush(at, draws),
-            Recipe::Splinter => self.splinter(at, draws),
-            Recipe::LeaderHunt => self.leader_hunt(at, draws),
+            Recipe::Partition => self.partition(at, rng),
+            Recipe::Flap => self.flap(at, rng),
+            Recipe::Bridge => self.bridge(at, rng),
+            Recipe::OneWay => self.one_way(at, rng),
+            Recipe::Depose => self.depose(at, rng),
+            Recipe::Ambush => self.ambush(at, rng),
+            Recipe::Splinter => self.splinter(at, rng),
+            Recipe::LeaderHunt => self.leader_hunt(at, rng),
             Recipe::Kill => {
-                let targets = self.pick_node(draws);
-                self.kill(at, draws, targets)
+                let targets = self.pick_node(rng);
+                self.kill(at, rng, targets)
             }
-            Recipe::RollingKills => self.rolling_kills(at, draws),
-            Recipe::CrashLoop => self.crash_loop(at, draws),
+            Recipe::RollingKills => self.rolling_kills(at, rng),
+            Recipe::CrashLoop => self.crash_loop(at, rng),
             Recipe::PowerCut => {
-                let targets = self.pick_node(draws);
-                self.power_cut(at, draws, targets)
+                let targets = self.pick_node(rng);
+                self.power_cut(at, rng, targets)
             }
-            Recipe::Blackout => self.blackout(at, draws),
+            Recipe::Blackout => self.blackout(at, rng),
             Recipe::Pause => {
-                let targets = self.pick_node(draws);
-                let until = at + draws.magnitude(50 * MS, 8_000 * MS);
+                let targets = self.pick_node(rng);
+                let until = at + rng.magnitude(50 * MS, 8_000 * MS);
                 self.add(at, until, FaultKind::Pause { targets })
             }
-            Recipe::Swizzle => self.swizzle(at, draws),
-            Recipe::LossBurst => self.loss_burst(at, draws),
-            Recipe::SlowDisk => self.slow_disk(at, draws),
+            Recipe::Swizzle => self.swizzle(at, rng),
+            Recipe::LossBurst => self.loss_burst(at, rng),
+            Recipe::SlowDisk => self.slow_disk(at, rng),
             Recipe::SyncError => {
-                let targets = self.pick_node(draws);
-                let until = at + down_time(draws);
+                let targets = self.pick_node(rng);
+                let until = at + down_time(rng);
                 self.add(at, until, FaultKind::SyncError { targets })
             }
-            Recipe::ClockStep => self.clock_step(at, draws),
-            Recipe::ClockDrift => self.clock_drift(at, draws),
-            Recipe::LoseDisk => self.lose_disk(at, draws),
-            Recipe::Amnesia => self.amnesia(at, draws),
-            Recipe::LateNews => self.late_news(at, draws),
-            Recipe::CutCandidates => self.cut_candidates(at, draws),
+            Recipe::ClockStep => self.clock_step(at, rng),
+            Recipe::ClockDrift => self.clock_drift(at, rng),
+            Recipe::LoseDisk => self.lose_disk(at, rng),
+            Recipe::Amnesia => self.amnesia(at, rng),
+            Recipe::LateNews => self.late_responses(at, rng),
+            Recipe::CutCandidates => self.cut_candidates(at, rng),
         }
     }
 
@@ -115,20 +115,20 @@ impl<'a> Episodes<'a> {
         self.add(at, until, kind)
     }
 
-    fn kill(&mut self, at: u64, draws: &mut Draws, targets: Vec<Target>) -> u64 {
-        let until = at + down_time(draws);
+    fn kill(&mut self, at: u64, rng: &mut SeededRng, targets: Vec<Target>) -> u64 {
+        let until = at + down_time(rng);
         self.take_down(at, until, 1, FaultKind::Kill { targets })
     }
 
-    fn power_cut(&mut self, at: u64, draws: &mut Draws, targets: Vec<Target>) -> u64 {
-        let until = at + down_time(draws);
+    fn power_cut(&mut self, at: u64, rng: &mut SeededRng, targets: Vec<Target>) -> u64 {
+        let until = at + down_time(rng);
         self.take_down(at, until, 1, FaultKind::PowerCut { targets })
     }
 
     /// Picks one node, often the leader.
-    fn pick_node(&self, draws: &mut Draws) -> Vec<Target> {
-        let node = draws.range(0, u64::from(self.nodes)) as u32;
-        vec![match draws.range(0, 10) {
+    fn pick_node(&self, rng: &mut SeededRng) -> Vec<Target> {
+        let node = rng.range(0, u64::from(self.nodes)) as u32;
+        vec![match rng.range(0, 10) {
             0..5 => Target::Leader,
             5..8 => Target::Follower,
             _ => Target::Node(node),
@@ -136,143 +136,143 @@ impl<'a> Episodes<'a> {
     }
 
     /// Picks one side of a partition. With two or more nodes, it is a non-empty proper subset.
-    fn side(&self, draws: &mut Draws) -> Vec<Target> {
+    fn side(&self, rng: &mut SeededRng) -> Vec<Target> {
         let max = u64::from(self.nodes.max(2));
-        if draws.chance(0.5) {
+        if rng.chance(0.5) {
             // The leader in a minority: it stays leader but cannot commit.
-            let minority = draws.range(1, max / 2 + 1) as usize;
+            let minority = rng.range(1, max / 2 + 1) as usize;
             let mut side = vec![Target::Leader];
             side.resize(minority, Target::Follower);
             return side;
         }
         let mut nodes: Vec<u32> = (0..self.nodes).collect();
-        draws.shuffle(&mut nodes);
-        let size = draws.range(1, max) as usize;
+        rng.shuffle(&mut nodes);
+        let size = rng.range(1, max) as usize;
         nodes.truncate(size);
         nodes.sort_unstable();
         nodes.into_iter().map(Target::Node).collect()
     }
 
-    fn partition(&mut self, at: u64, draws: &mut Draws) -> u64 {
-        let side = self.side(draws);
-        let until = at + draws.magnitude(500 * MS, 8_000 * MS);
+    fn partition(&mut self, at: u64, rng: &mut SeededRng) -> u64 {
+        let side = self.side(rng);
+        let until = at + rng.magnitude(500 * MS, 8_000 * MS);
         self.add(at, until, FaultKind::Partition { side })
     }
 
-    fn flap(&mut self, mut at: u64, draws: &mut Draws) -> u64 {
-        let side = self.side(draws);
-        for _ in 0..draws.range(2, 6) {
-            let until = at + draws.magnitude(100 * MS, 1_500 * MS);
+    fn flap(&mut self, mut at: u64, rng: &mut SeededRng) -> u64 {
+        let side = self.side(rng);
+        for _ in 0..rng.range(2, 6) {
+            let until = at + rng.magnitude(100 * MS, 1_500 * MS);
             let side = side.clone();
             self.add(at, until, FaultKind::Partition { side });
-            at = until + draws.magnitude(50 * MS, 1_000 * MS);
+            at = until + rng.magnitude(50 * MS, 1_000 * MS);
         }
         at
     }
 
-    fn bridge(&mut self, at: u64, draws: &mut Draws) -> u64 {
-        let mut side = self.side(draws);
+    fn bridge(&mut self, at: u64, rng: &mut SeededRng) -> u64 {
+        let mut side = self.side(rng);
         // Leave at least one node other than the bridge on the far side.
         side.truncate((self.nodes.max(3) - 2) as usize);
-        let bridge = match draws.chance(0.3) {
+        let bridge = match rng.chance(0.3) {
             true => Target::Leader,
             false => Target::Follower,
         };
-        let until = at + draws.magnitude(1_000 * MS, 8_000 * MS);
+        let until = at + rng.magnitude(1_000 * MS, 8_000 * MS);
         self.add(at, until, FaultKind::Bridge { side, bridge })
     }
 
-    fn one_way(&mut self, at: u64, draws: &mut Draws) -> u64 {
-        let some = self.pick_node(draws);
-        let others = match draws.chance(0.6) {
+    fn one_way(&mut self, at: u64, rng: &mut SeededRng) -> u64 {
+        let some = self.pick_node(rng);
+        let others = match rng.chance(0.6) {
             true => vec![Target::All],
             false => vec![Target::Follower],
         };
-        let (from, to) = match draws.chance(0.5) {
+        let (from, to) = match rng.chance(0.5) {
             true => (some, others),
             false => (others, some),
         };
-        let until = at + draws.magnitude(500 * MS, 6_000 * MS);
+        let until = at + rng.magnitude(500 * MS, 6_000 * MS);
         self.add(at, until, FaultKind::OneWay { from, to })
     }
 
-    fn depose(&mut self, at: u64, draws: &mut Draws) -> u64 {
+    fn depose(&mut self, at: u64, rng: &mut SeededRng) -> u64 {
         let tempo = self.menu.tempo_ns;
         let targets = vec![Target::Leader];
-        let cut = match draws.chance(0.3) {
+        let cut = match rng.chance(0.3) {
             true => FaultKind::Isolate { targets },
             false => FaultKind::Partition { side: targets },
         };
-        let healed = self.add(at, at + draws.magnitude(2 * tempo, 10 * tempo), cut);
+        let healed = self.add(at, at + rng.magnitude(2 * tempo, 10 * tempo), cut);
         // Around the time at which the old leader rejoins.
-        let strike = healed - tempo / 2 + draws.range(0, 2 * tempo);
+        let strike = healed - tempo / 2 + rng.range(0, 2 * tempo);
         let targets = vec![Target::Leader];
-        match draws.chance(0.5) {
-            true => self.kill(strike, draws, targets),
-            false => self.power_cut(strike, draws, targets),
+        match rng.chance(0.5) {
+            true => self.kill(strike, rng, targets),
+            false => self.power_cut(strike, rng, targets),
         };
         healed.max(strike)
     }
 
-    fn splinter(&mut self, mut at: u64, draws: &mut Draws) -> u64 {
+    fn splinter(&mut self, mut at: u64, rng: &mut SeededRng) -> u64 {
         let tempo = self.menu.tempo_ns;
         let majority = u64::from(self.nodes / 2 + 1);
-        for _ in 0..draws.range(3, 9) {
+        for _ in 0..rng.range(3, 9) {
             // The leader and some followers, up to a majority. The other nodes miss different entries in each round.
             let mut side = vec![Target::Leader];
-            side.resize(draws.range(1, majority + 1) as usize, Target::Follower);
-            let lonely = draws.magnitude(tempo / 8 + 1, 3 * tempo);
+            side.resize(rng.range(1, majority + 1) as usize, Target::Follower);
+            let lonely = rng.magnitude(tempo / 8 + 1, 3 * tempo);
             self.add(at, at + lonely, FaultKind::Partition { side });
             let targets = vec![Target::Leader];
             let strike = at + lonely;
-            let back = strike + draws.magnitude(tempo / 4 + 1, 6 * tempo);
-            let kind = match draws.chance(0.5) {
+            let back = strike + rng.magnitude(tempo / 4 + 1, 6 * tempo);
+            let kind = match rng.chance(0.5) {
                 true => FaultKind::Kill { targets },
                 false => FaultKind::PowerCut { targets },
             };
             self.take_down(strike, back, 1, kind);
-            at = strike + draws.magnitude(tempo / 4 + 1, 4 * tempo);
+            at = strike + rng.magnitude(tempo / 4 + 1, 4 * tempo);
         }
         at
     }
 
-    fn ambush(&mut self, at: u64, draws: &mut Draws) -> u64 {
+    fn ambush(&mut self, at: u64, rng: &mut SeededRng) -> u64 {
         let tempo = self.menu.tempo_ns;
-        let until = at + draws.magnitude(5 * tempo, 40 * tempo);
-        let lives_ns = draws.magnitude(MS, tempo / 2 + 2 * MS);
-        let down_ns = draws.magnitude(tempo / 4 + 1, 10 * tempo);
+        let until = at + rng.magnitude(5 * tempo, 40 * tempo);
+        let lives_ns = rng.magnitude(MS, tempo / 2 + 2 * MS);
+        let down_ns = rng.magnitude(tempo / 4 + 1, 10 * tempo);
         self.add(at, until, FaultKind::Ambush { lives_ns, down_ns })
     }
 
     /// Partitions the leader so that the others elect a new one. The old leader then receives their delayed responses,
     /// and learns of the new term only later.
-    fn late_news(&mut self, at: u64, draws: &mut Draws) -> u64 {
+    fn late_responses(&mut self, at: u64, rng: &mut SeededRng) -> u64 {
         let tempo = self.menu.tempo_ns;
         let (leader, all) = (vec![Target::Leader], vec![Target::All]);
-        let back = at + draws.magnitude(2 * tempo, 10 * tempo);
+        let back = at + rng.magnitude(2 * tempo, 10 * tempo);
         let (from, to) = (all.clone(), leader.clone());
         self.add(at, back, FaultKind::Hold { from, to });
-        let mute = at + draws.magnitude(1 + tempo / 30, tempo);
+        let mute = at + rng.magnitude(1 + tempo / 30, tempo);
         let (from, to) = (leader, all);
         self.add(mute, back, FaultKind::OneWay { from, to });
-        let delivered_at = back + draws.magnitude(1 + tempo / 10, 10 * tempo);
+        let delivered_at = back + rng.magnitude(1 + tempo / 10, 10 * tempo);
         self.add(at, delivered_at, FaultKind::LateNews)
     }
 
-    fn cut_candidates(&mut self, at: u64, draws: &mut Draws) -> u64 {
+    fn cut_candidates(&mut self, at: u64, rng: &mut SeededRng) -> u64 {
         let tempo = self.menu.tempo_ns;
-        let until = at + draws.magnitude(4 * tempo, 30 * tempo);
-        let cut_ns = draws.magnitude(1 + tempo / 4, 10 * tempo);
-        self.kill(at, draws, vec![Target::Leader]);
+        let until = at + rng.magnitude(4 * tempo, 30 * tempo);
+        let cut_ns = rng.magnitude(1 + tempo / 4, 10 * tempo);
+        self.kill(at, rng, vec![Target::Leader]);
         self.add(at, until, FaultKind::CutCandidates { cut_ns })
     }
 
-    fn leader_hunt(&mut self, mut at: u64, draws: &mut Draws) -> u64 {
+    fn leader_hunt(&mut self, mut at: u64, rng: &mut SeededRng) -> u64 {
         let tempo = self.menu.tempo_ns;
-        for _ in 0..draws.range(2, 6) {
+        for _ in 0..rng.range(2, 6) {
             let targets = vec![Target::Leader];
-            let until = at + draws.magnitude(tempo / 2 + 1, 8 * tempo);
-            match draws.range(0, 6) {
+            let until = at + rng.magnitude(tempo / 2 + 1, 8 * tempo);
+            match rng.range(0, 6) {
                 0 => self.add(at, until, FaultKind::Isolate { targets }),
                 1 => self.add(at, until, FaultKind::Partition { side: targets }),
                 2 => self.add(at, until, FaultKind::Pause { targets }),
@@ -280,50 +280,50 @@ impl<'a> Episodes<'a> {
                     let to = vec![Target::All];
                     self.add(at, until, FaultKind::OneWay { from: targets, to })
                 }
-                4 => self.kill(at, draws, targets),
-                _ => self.power_cut(at, draws, targets),
+                4 => self.kill(at, rng, targets),
+                _ => self.power_cut(at, rng, targets),
             };
-            at += draws.magnitude(tempo / 4 + 1, 5 * tempo);
+            at += rng.magnitude(tempo / 4 + 1, 5 * tempo);
         }
         at
     }
 
-    fn rolling_kills(&mut self, mut at: u64, draws: &mut Draws) -> u64 {
+    fn rolling_kills(&mut self, mut at: u64, rng: &mut SeededRng) -> u64 {
         let mut nodes: Vec<u32> = (0..self.nodes).collect();
-        draws.shuffle(&mut nodes);
+        rng.shuffle(&mut nodes);
         nodes.truncate(7);
-        let overlap = draws.chance(0.5);
+        let overlap = rng.chance(0.5);
         for node in nodes {
-            let back = self.kill(at, draws, vec![Target::Node(node)]);
-            let delay = draws.magnitude(50 * MS, 1_500 * MS);
+            let back = self.kill(at, rng, vec![Target::Node(node)]);
+            let delay = rng.magnitude(50 * MS, 1_500 * MS);
             at = if overlap { at } else { back } + delay;
         }
         at
     }
 
-    fn crash_loop(&mut self, mut at: u64, draws: &mut Draws) -> u64 {
-        let node = draws.range(0, u64::from(self.nodes)) as u32;
-        for _ in 0..draws.range(2, 6) {
+    fn crash_loop(&mut self, mut at: u64, rng: &mut SeededRng) -> u64 {
+        let node = rng.range(0, u64::from(self.nodes)) as u32;
+        for _ in 0..rng.range(2, 6) {
             let targets = vec![Target::Node(node)];
-            let until = at + draws.magnitude(50 * MS, 1_000 * MS);
-            let kind = match draws.chance(0.5) {
+            let until = at + rng.magnitude(50 * MS, 1_000 * MS);
+            let kind = match rng.chance(0.5) {
                 true => FaultKind::Kill { targets },
                 false => FaultKind::PowerCut { targets },
             };
             // Soon enough to hit a recovery that has just begun.
-            at = self.take_down(at, until, 1, kind) + draws.magnitude(MS, 1_000 * MS);
+            at = self.take_down(at, until, 1, kind) + rng.magnitude(MS, 1_000 * MS);
         }
         at
     }
 
-    fn blackout(&mut self, at: u64, draws: &mut Draws) -> u64 {
+    fn blackout(&mut self, at: u64, rng: &mut SeededRng) -> u64 {
         let mut nodes: Vec<u32> = (0..self.nodes).collect();
-        draws.shuffle(&mut nodes);
-        if draws.chance(0.25) && nodes.len() > 1 {
+        rng.shuffle(&mut nodes);
+        if rng.chance(0.25) && nodes.len() > 1 {
             nodes.pop();
         }
-        let together = at + down_time(draws);
-        if draws.chance(0.5) {
+        let together = at + down_time(rng);
+        if rng.chance(0.5) {
             let count = nodes.len() as u32;
             nodes.sort_unstable();
             let targets = match count == self.nodes {
@@ -336,44 +336,44 @@ impl<'a> Episodes<'a> {
         let mut last = at;
         for node in nodes {
             let targets = vec![Target::Node(node)];
-            last = last.max(self.power_cut(at, draws, targets));
+            last = last.max(self.power_cut(at, rng, targets));
         }
         last
     }
 
-    fn swizzle(&mut self, at: u64, draws: &mut Draws) -> u64 {
+    fn swizzle(&mut self, at: u64, rng: &mut SeededRng) -> u64 {
         let mut nodes: Vec<u32> = (0..self.nodes).collect();
-        draws.shuffle(&mut nodes);
-        let size = draws.range(1, u64::from(self.nodes) + 1).min(7) as usize;
+        rng.shuffle(&mut nodes);
+        let size = rng.range(1, u64::from(self.nodes) + 1).min(7) as usize;
         nodes.truncate(size);
         let mut ends: Vec<u64> = Vec::new();
         let mut clogged = at + (nodes.len() as u64) * 300 * MS;
         for _ in &nodes {
-            clogged += draws.magnitude(20 * MS, 1_500 * MS);
+            clogged += rng.magnitude(20 * MS, 1_500 * MS);
             ends.push(clogged);
         }
-        draws.shuffle(&mut ends);
+        rng.shuffle(&mut ends);
         let mut begin = at;
         for (node, end) in nodes.into_iter().zip(ends) {
             let (mut from, mut to) = (vec![Target::Node(node)], vec![Target::All]);
-            if draws.chance(0.5) {
+            if rng.chance(0.5) {
                 std::mem::swap(&mut from, &mut to);
             }
             self.add(begin, end, FaultKind::Hold { from, to });
-            begin += draws.range(MS, 300 * MS);
+            begin += rng.range(MS, 300 * MS);
         }
         clogged
     }
 
-    fn loss_burst(&mut self, at: u64, draws: &mut Draws) -> u64 {
+    fn loss_burst(&mut self, at: u64, rng: &mut SeededRng) -> u64 {
         let all = vec![Target::All];
-        let (from, to) = match draws.range(0, 3) {
+        let (from, to) = match rng.range(0, 3) {
             0 => (all.clone(), all),
-            1 => (self.pick_node(draws), all),
-            _ => (all, self.pick_node(draws)),
+            1 => (self.pick_node(rng), all),
+            _ => (all, self.pick_node(rng)),
         };
-        let probability = draws.range(100, 900) as f64 / 1_000.0;
-        let until = at + draws.magnitude(500 * MS, 8_000 * MS);
+        let probability = rng.range(100, 900) as f64 / 1_000.0;
+        let until = at + rng.magnitude(500 * MS, 8_000 * MS);
         self.add(
             at,
             until,
@@ -385,100 +385,100 @@ impl<'a> Episodes<'a> {
         )
     }
 
-    fn slow_disk(&mut self, at: u64, draws: &mut Draws) -> u64 {
-        if draws.chance(0.3) {
-            return self.slow_voter(at, draws);
+    fn slow_disk(&mut self, at: u64, rng: &mut SeededRng) -> u64 {
+        if rng.chance(0.3) {
+            return self.slow_voter(at, rng);
         }
-        let targets = self.pick_node(draws);
-        let factor = draws.magnitude(3, 100) as u32;
-        let until = at + draws.magnitude(500 * MS, 8_000 * MS);
+        let targets = self.pick_node(rng);
+        let factor = rng.magnitude(3, 100) as u32;
+        let until = at + rng.magnitude(500 * MS, 8_000 * MS);
         let kind = FaultKind::SlowDisk { targets, factor };
         self.add(at, until, kind);
-        if draws.chance(0.4) {
-            let targets = self.pick_node(draws);
-            let strike = draws.range(at, until);
-            self.power_cut(strike, draws, targets);
+        if rng.chance(0.4) {
+            let targets = self.pick_node(rng);
+            let strike = rng.range(at, until);
+            self.power_cut(strike, rng, targets);
         }
         until
     }
 
     /// Slows a node's disk until one batch outlasts an election. Entries, the next term and more entries then queue up
     /// in a single batch, during which power fails.
-    fn slow_voter(&mut self, at: u64, draws: &mut Draws) -> u64 {
+    fn slow_voter(&mut self, at: u64, rng: &mut SeededRng) -> u64 {
         let tempo = self.menu.tempo_ns;
-        let slow = Target::Node(draws.range(0, u64::from(self.nodes)) as u32);
-        let factor = draws.magnitude(100, 2_000) as u32;
-        let until = at + draws.magnitude(6 * tempo, 30 * tempo);
+        let slow = Target::Node(rng.range(0, u64::from(self.nodes)) as u32);
+        let factor = rng.magnitude(100, 2_000) as u32;
+        let until = at + rng.magnitude(6 * tempo, 30 * tempo);
         let targets = vec![slow];
         self.add(at, until, FaultKind::SlowDisk { targets, factor });
-        let election = at + draws.magnitude(tempo / 2 + 1, 3 * tempo);
-        self.kill(election, draws, vec![Target::Leader]);
-        let strike = election + draws.range(0, 2 * tempo);
-        self.power_cut(strike, draws, vec![slow]);
+        let election = at + rng.magnitude(tempo / 2 + 1, 3 * tempo);
+        self.kill(election, rng, vec![Target::Leader]);
+        let strike = election + rng.range(0, 2 * tempo);
+        self.power_cut(strike, rng, vec![slow]);
         until
     }
 
     /// Loses a node's disk. Often the leader, which holds the most data, is then killed while the node rejoins empty.
-    fn lose_disk(&mut self, at: u64, draws: &mut Draws) -> u64 {
-        let targets = match draws.chance(0.7) {
+    fn lose_disk(&mut self, at: u64, rng: &mut SeededRng) -> u64 {
+        let targets = match rng.chance(0.7) {
             true => vec![Target::Follower],
-            false => self.pick_node(draws),
+            false => self.pick_node(rng),
         };
-        let loss = *draws.pick(&[Loss::Everything, Loss::Everything, Loss::Log, Loss::Vote]);
-        let until = at + draws.magnitude(20 * MS, 2_000 * MS);
+        let loss = *rng.pick(&[Loss::Everything, Loss::Everything, Loss::Log, Loss::Vote]);
+        let until = at + rng.magnitude(20 * MS, 2_000 * MS);
         let end = self.take_down(at, until, 1, FaultKind::LoseDisk { targets, loss });
-        if !draws.chance(0.6) {
+        if !rng.chance(0.6) {
             return end;
         }
-        let strike = until + draws.magnitude(MS, 2 * self.menu.tempo_ns);
-        self.kill(strike, draws, vec![Target::Leader]).max(end)
+        let strike = until + rng.magnitude(MS, 2 * self.menu.tempo_ns);
+        self.kill(strike, rng, vec![Target::Leader]).max(end)
     }
 
-    fn amnesia(&mut self, at: u64, draws: &mut Draws) -> u64 {
+    fn amnesia(&mut self, at: u64, rng: &mut SeededRng) -> u64 {
         let tempo = self.menu.tempo_ns;
         let mut nodes: Vec<Target> = (0..self.nodes).map(Target::Node).collect();
-        draws.shuffle(&mut nodes);
+        rng.shuffle(&mut nodes);
         let side = nodes[..(nodes.len() / 2).max(1)].to_vec();
         let (targets, loss) = (nodes.split_off(nodes.len() - 1), Loss::Everything);
-        let lost = at + draws.magnitude(tempo, 8 * tempo);
-        let back = lost + draws.magnitude(20 * MS, 500 * MS);
-        let healed = back + draws.magnitude(1 + tempo / 30, 3 * tempo);
+        let lost = at + rng.magnitude(tempo, 8 * tempo);
+        let back = lost + rng.magnitude(20 * MS, 500 * MS);
+        let healed = back + rng.magnitude(1 + tempo / 30, 3 * tempo);
         self.add(at, healed, FaultKind::Partition { side });
         self.take_down(lost, back, 1, FaultKind::LoseDisk { targets, loss });
-        self.kill(healed, draws, vec![Target::Leader])
+        self.kill(healed, rng, vec![Target::Leader])
     }
 
-    fn clock_step(&mut self, at: u64, draws: &mut Draws) -> u64 {
-        let targets = self.pick_node(draws);
+    fn clock_step(&mut self, at: u64, rng: &mut SeededRng) -> u64 {
+        let targets = self.pick_node(rng);
         let max = self.menu.max_step_ns;
         if max > 0 {
-            let size = draws.magnitude(max.min(MS), max) as i64;
-            let delta_ns = if draws.chance(0.5) { size } else { -size };
+            let size = rng.magnitude(max.min(MS), max) as i64;
+            let delta_ns = if rng.chance(0.5) { size } else { -size };
             self.add(at, at, FaultKind::ClockStep { targets, delta_ns });
         }
         at
     }
 
-    fn clock_drift(&mut self, at: u64, draws: &mut Draws) -> u64 {
-        if draws.chance(0.5) {
-            return self.slow_leader(at, draws);
+    fn clock_drift(&mut self, at: u64, rng: &mut SeededRng) -> u64 {
+        if rng.chance(0.5) {
+            return self.slow_leader(at, rng);
         }
-        let targets = self.pick_node(draws);
+        let targets = self.pick_node(rng);
         let max = self.drift as i32;
-        let drift_ppm = if draws.chance(0.5) { max } else { -max };
-        let until = at + draws.magnitude(1_000 * MS, 20_000 * MS);
+        let drift_ppm = if rng.chance(0.5) { max } else { -max };
+        let until = at + rng.magnitude(1_000 * MS, 20_000 * MS);
         self.add(at, until, FaultKind::ClockDrift { targets, drift_ppm })
     }
 
     /// Repeatedly partitions the leader while its clock is as slow, and the others' as fast, as allowed. The others'
     /// timeouts can then expire while the leader still considers its lease valid.
-    fn slow_leader(&mut self, at: u64, draws: &mut Draws) -> u64 {
+    fn slow_leader(&mut self, at: u64, rng: &mut SeededRng) -> u64 {
         let (tempo, max) = (self.menu.tempo_ns, self.drift as i32);
         let others = vec![Target::Follower; self.nodes.clamp(2, 10) as usize - 1];
         let mut strike = at;
-        for _ in 0..draws.range(2, 5) {
-            strike += draws.magnitude(tempo / 2 + 1, 8 * tempo);
-            let healed = strike + draws.magnitude(2 * tempo, 10 * tempo);
+        for _ in 0..rng.range(2, 5) {
+            strike += rng.magnitude(tempo / 2 + 1, 8 * tempo);
+            let healed = strike + rng.magnitude(2 * tempo, 10 * tempo);
             for (targets, drift_ppm) in [(vec![Target::Leader], -max), (others.clone(), max)] {
                 self.add(strike, healed, FaultKind::ClockDrift { targets, drift_ppm });
             }
@@ -491,6 +491,6 @@ impl<'a> Episodes<'a> {
 }
 
 /// Draws a node's downtime.
-fn down_time(draws: &mut Draws) -> u64 {
-    draws.magnitude(100 * MS, 5_000 * MS)
+fn down_time(rng: &mut SeededRng) -> u64 {
+    rng.magnitude(100 * MS, 5_000 * MS)
 }

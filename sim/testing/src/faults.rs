@@ -84,12 +84,12 @@ mod sealed {
 
 /// Drops all packets between two groups, until they are [repaired](repair). Call it again to add further groups.
 #[track_caller]
-pub fn partition(one: impl Names, other: impl Names) {
+pub fn partition(side: impl Names, other: impl Names) {
     let call = Call::new("partition");
-    let [one, other] = [call.group(one), call.group(other)];
-    call.note(&[&one, &other], format!("{} | {}", one.text, other.text));
-    call.cut(&one, &other);
-    call.cut(&other, &one);
+    let [side, other] = [call.group(side), call.group(other)];
+    call.note(&[&side, &other], format!("{} | {}", side.text, other.text));
+    call.cut(&side, &other);
+    call.cut(&other, &side);
 }
 
 /// Drops the packets from one group to another, until they are [repaired](repair). The other direction works.
@@ -124,12 +124,12 @@ pub fn hold(from: impl Names, to: impl Names, duration: Duration) {
 
 /// Ends this module's partitions between two groups, in both directions. Generated faults continue.
 #[track_caller]
-pub fn repair(one: impl Names, other: impl Names) {
+pub fn repair(side: impl Names, other: impl Names) {
     let call = Call::new("repair");
-    let [one, other] = [call.group(one), call.group(other)];
+    let [side, other] = [call.group(side), call.group(other)];
     let connects =
-        |from: u32, to: u32| one.machines.contains(&from) && other.machines.contains(&to);
-    let detail = format!("{} and {} are reconnected", one.text, other.text);
+        |from: u32, to: u32| side.machines.contains(&from) && other.machines.contains(&to);
+    let detail = format!("{} and {} are reconnected", side.text, other.text);
     call.repair(detail, |from, to| connects(from, to) || connects(to, from));
 }
 

@@ -41,14 +41,14 @@ fn endpoint(node: u32) -> String {
 pub(crate) fn configs(text: &str, nodes: u32) -> Result<Vec<EngineConfig>, ConfigError> {
     let common = EngineConfig::parse(text, Path::new("config"))?;
     let default = EngineConfig::default();
-    let identity = |it: &EngineConfig| {
-        let node = &it.node;
+    let identity = |config: &EngineConfig| {
+        let node = &config.node;
         (
             node.id,
             node.data.clone(),
             node.listen,
             node.peer_listen,
-            it.cluster.peers.clone(),
+            config.cluster.peers.clone(),
         )
     };
     if identity(&common) != identity(&default) {

@@ -4,7 +4,7 @@ use holdfast_blobs::{BlobId, BlobStore, StoreError, StoreLimits, verify};
 use holdfast_host::Disk;
 use holdfast_sim::{
     disk::{DiskFault, SimDisk},
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     plan::{DiskProfile, PowerCutProfile},
 };
 use std::{collections::BTreeSet, path::Path};
@@ -15,9 +15,9 @@ const CUTS: u64 = 12;
 
 struct World {
     disk: SimDisk,
-    draws: Draws,
+    rng: SeededRng,
     /// Those whose storing was acknowledged, and no removal begun.
-    there: BTreeSet<BlobId>,
+    stored: BTreeSet<BlobId>,
     /// Those of which it is not known.
     unknown: BTreeSet<BlobId>,
     /// Blobs whose name was there when power failed while they were being stored.
@@ -39,8 +39,8 @@ impl World {
         disk.create_dir(Path::new("/data")).expect("a new disk");
         World {
             disk,
-            draws: Draws::new(seed, Domain::Scenario, 0),
-            there: BTreeSet::new(),
+            rng: SeededRng::new(seed, Domain::Scenario, 0),
+            stored: BTreeSet::new(),
             unknown: BTreeSet::new(),
             survived: 0,
         }
@@ -54,32 +54,32 @@ impl World {
     /// Stores and removes until power fails.
     fn work(&mut self, store: &mut BlobStore) -> Result<(), StoreError> {
         loop {
-            if self.draws.range(0, 4) == 0
-                && let Some(id) = self.there.first().copied()
+            if self.rng.range(0, 4) == 0
+                && let Some(id) = self.stored.first().copied()
             {
-                self.there.remove(&id);
+                self.stored.remove(&id);
                 self.unknown.insert(id);
                 store.remove(&mut self.disk, id)?;
                 self.unknown.remove(&id);
                 continue;
             }
-            let bytes = self.draws.magnitude(1, 20_000) as usize;
-            let byte = self.draws.range(0, 256) as u8;
+            let bytes = self.rng.magnitude(1, 20_000) as usize;
+            let byte = self.rng.range(0, 256) as u8;
             let blob: Vec<u8> = (0..bytes).map(|at| byte ^ (at / 512) as u8).collect();
             let id = BlobId::of(&blob);
-            if !self.there.contains(&id) {
+            if !self.stored.contains(&id) {
                 self.unknown.insert(id);
             }
             let mut draft = store.begin(&mut self.disk)?;
-            for piece in blob.chunks(3_000) {
-                store.reserve(&mut self.disk, &draft, piece.len() as u64)?;
-                draft.write(&mut self.disk, piece)?;
+            for chunk in blob.chunks(3_000) {
+                store.reserve(&mut self.disk, &draft, chunk.len() as u64)?;
+                draft.write(&mut self.disk, chunk)?;
             }
             let sealed = draft.seal(&mut self.disk)?;
             let (info, _) = store.commit(&mut self.disk, sealed)?;
             assert_eq!(info.id, id);
             self.unknown.remove(&id);
-            self.there.insert(id);
+            self.stored.insert(id);
         }
     }
 
@@ -90,27 +90,27 @@ impl World {
             let path = store.path(info.id);
             let is_whole = verify(&mut self.disk, &path, *info).expect("it is read");
             assert!(is_whole, "seed {seed}: {} is torn", info.id);
-            let is_known = self.there.contains(&info.id) || self.unknown.contains(&info.id);
+            let is_known = self.stored.contains(&info.id) || self.unknown.contains(&info.id);
             assert!(is_known, "seed {seed}: {} was removed", info.id);
             self.survived += u64::from(self.unknown.contains(&info.id));
         }
         let found: BTreeSet<BlobId> = listed.iter().map(|info| info.id).collect();
-        let missing: Vec<_> = self.there.difference(&found).collect();
+        let missing: Vec<_> = self.stored.difference(&found).collect();
         assert!(missing.is_empty(), "seed {seed}: {missing:?} are missing");
         let names = self.disk.list(Path::new(DIRECTORY)).expect("there");
         assert_eq!(names.len(), found.len(), "seed {seed}: {names:?}");
-        self.there = found;
+        self.stored = found;
         self.unknown.clear();
     }
 }
 
 #[test]
 fn a_power_cut_leaves_a_blob_whole_or_not_at_all() {
-    let (mut survived, mut kept) = (0, 0);
+    let (mut survived, mut stored) = (0, 0);
     for seed in 0..SEEDS {
         let mut world = World::new(seed);
         for _ in 0..CUTS {
-            let operations = world.draws.magnitude(1, 200);
+            let operations = world.rng.magnitude(1, 200);
             world.disk.cut_after(operations);
             if let Ok(mut store) = world.open() {
                 let error = world.work(&mut store).expect_err("power fails");
@@ -122,9 +122,9 @@ fn a_power_cut_leaves_a_blob_whole_or_not_at_all() {
             world.disk.kill();
         }
         survived += world.survived;
-        kept += world.there.len();
+        stored += world.stored.len();
     }
-    assert!(kept > 1_000, "{kept} blobs were kept");
+    assert!(stored > 1_000, "{stored} blobs were kept");
     assert!(
         survived > 10,
         "{survived} names survived before they were promised"
@@ -146,10 +146,10 @@ fn what_was_removed_does_not_come_back_because_one_sync_failed() {
         world.disk.inject(DiskFault::Sync);
         let failed = store.remove(&mut world.disk, removed);
         assert!(matches!(failed, Err(StoreError::Disk { .. })), "{failed:?}");
-        let kept = store_one(&mut world, &mut store, b"another");
+        let retained = store_one(&mut world, &mut store, b"another");
         world.disk.power_cut();
         let store = world.open().expect("power is back");
         let found: Vec<_> = store.list(None, 9).iter().map(|info| info.id).collect();
-        assert_eq!(found, [kept], "seed {seed}");
+        assert_eq!(found, [retained], "seed {seed}");
     }
 }

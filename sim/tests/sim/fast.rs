@@ -95,7 +95,7 @@ impl Workload for Adders {
         }
     }
 
-    fn learn(&mut self, _client: u32, _adds: &bool, _answer: &u64) {}
+    fn learn(&mut self, _client: u32, _adds: &bool, _response: &u64) {}
 }
 
 fn plan(faults: Vec<FaultKind>) -> FaultPlan {
@@ -207,15 +207,15 @@ fn a_leader_that_nobody_hears_is_replaced() {
 }
 
 #[test]
-fn what_is_held_arrives_late() {
-    let held = run(plan(vec![FaultKind::Hold {
+fn what_is_delayed_arrives_late() {
+    let delayed = run(plan(vec![FaultKind::Hold {
         from: leader(),
         to: vec![Target::All],
     }]));
-    assert_eq!(count(&held, "hold"), 1);
-    assert!(count(&held, "packets_held") > 10);
-    assert_eq!(count(&held, "packets_blocked"), 0);
-    assert!(held.terms_led() >= 2);
+    assert_eq!(count(&delayed, "hold"), 1);
+    assert!(count(&delayed, "packets_held") > 10);
+    assert_eq!(count(&delayed, "packets_blocked"), 0);
+    assert!(delayed.terms_led() >= 2);
 }
 
 #[test]
@@ -256,16 +256,16 @@ fn a_disk_is_slow_until_the_last_of_its_faults_ends() {
         targets: vec![Target::All],
         factor,
     };
-    let answered = |faults: Vec<FaultKind>, ends: &[u64]| {
+    let count_responses = |faults: Vec<FaultKind>, ends: &[u64]| {
         let mut plan = plan(faults);
         for (fault, end) in plan.faults.iter_mut().zip(ends) {
             fault.until_ns = Some(end * SECOND);
         }
         run(plan).counts().answered
     };
-    let short = answered(vec![slow(500)], &[7]);
-    let long = answered(vec![slow(500)], &[15]);
-    let both = answered(vec![slow(500), slow(2)], &[15, 7]);
+    let short = count_responses(vec![slow(500)], &[7]);
+    let long = count_responses(vec![slow(500)], &[15]);
+    let both = count_responses(vec![slow(500), slow(2)], &[15, 7]);
     assert!(long + 50 < short, "{long} {short}");
     assert!(both + 50 < short, "{both} {short}");
 }

@@ -5,8 +5,8 @@
 use holdfast_sim::check::linearizability::{Model, Operation, Verdict, check};
 use std::{collections::BTreeMap, path::Path};
 
-fn fixture(folder: &Path, name: &str) -> String {
-    let path = folder.join(name);
+fn fixture(directory: &Path, name: &str) -> String {
+    let path = directory.join(name);
     std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
@@ -127,17 +127,17 @@ fn parse_etcd(text: &str) -> Vec<Operation<RegisterCall, RegisterReturn>> {
 
 #[test]
 fn every_etcd_history_gets_its_known_verdict() {
-    let Some(folder) = holdfast_fixtures::public("porcupine") else {
+    let Some(directory) = holdfast_fixtures::public("porcupine") else {
         return;
     };
-    let table = fixture(&folder, "README.md");
+    let table = fixture(&directory, "README.md");
     let mut checked = 0;
     for line in table.lines() {
         let cells: Vec<&str> = line.split('|').map(str::trim).collect();
         let [_, name, verdict @ ("yes" | "no"), _] = &cells[..] else {
             continue;
         };
-        let history = parse_etcd(&fixture(&folder, &format!("etcd_{name}.log")));
+        let history = parse_etcd(&fixture(&directory, &format!("etcd_{name}.log")));
         assert!(history.len() > 20, "etcd_{name}: {}", history.len());
         let found = check(&CasRegister, &history, 50_000_000);
         assert_ne!(found, Verdict::Undecided, "etcd_{name}");
@@ -224,8 +224,8 @@ fn parse_kv(text: &str) -> BTreeMap<String, Vec<Operation<TextCall, String>>> {
     keys
 }
 
-fn check_kv(folder: &Path, name: &str) -> bool {
-    let keys = parse_kv(&fixture(folder, name));
+fn check_kv(directory: &Path, name: &str) -> bool {
+    let keys = parse_kv(&fixture(directory, name));
     assert!(!keys.is_empty());
     keys.values().all(|history| {
         let verdict = check(&Text, history, 50_000_000);
@@ -236,11 +236,14 @@ fn check_kv(folder: &Path, name: &str) -> bool {
 
 #[test]
 fn every_key_value_history_gets_its_known_verdict() {
-    let Some(folder) = holdfast_fixtures::public("porcupine") else {
+    let Some(directory) = holdfast_fixtures::public("porcupine") else {
         return;
     };
     for name in ["c01", "c10"] {
-        assert!(check_kv(&folder, &format!("{name}-ok.txt")), "{name}-ok");
-        assert!(!check_kv(&folder, &format!("{name}-bad.txt")), "{name}-bad");
+        assert!(check_kv(&directory, &format!("{name}-ok.txt")), "{name}-ok");
+        assert!(
+            !check_kv(&directory, &format!("{name}-bad.txt")),
+            "{name}-bad"
+        );
     }
 }

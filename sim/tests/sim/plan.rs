@@ -43,7 +43,7 @@ fn complaint(change: impl FnOnce(&mut FaultPlan)) -> String {
 type Change = Box<dyn Fn(&mut FaultPlan)>;
 
 #[test]
-fn a_bad_plan_is_refused_with_the_field_and_the_reason() {
+fn a_bad_plan_is_rejected_with_the_field_and_the_reason() {
     assert_eq!(complaint(|_| ()), "");
     let outcast = |node, kind| Outcast { node, kind };
     let cases: [(&str, Change); 14] = [
@@ -104,16 +104,16 @@ fn a_bad_plan_is_refused_with_the_field_and_the_reason() {
         ),
     ];
     for (expected, change) in cases {
-        let said = complaint(change);
+        let message = complaint(change);
         assert!(
-            said.starts_with(&format!("p.json: {expected} (line ")),
-            "{said}"
+            message.starts_with(&format!("p.json: {expected} (line ")),
+            "{message}"
         );
     }
 }
 
 #[test]
-fn what_is_not_a_plan_is_refused_with_its_place() {
+fn what_is_not_a_plan_is_rejected_with_its_location() {
     let json = quiet().to_json();
     let misspelt = json.replace("\"horizon_ns\"", "\"horizon\"");
     let error = FaultPlan::from_json("p.json", &misspelt).unwrap_err();
@@ -121,9 +121,9 @@ fn what_is_not_a_plan_is_refused_with_its_place() {
         matches!(error, PlanError::Malformed { line: 6, .. }),
         "{error:?}"
     );
-    let said = error.to_string();
-    assert!(said.starts_with("p.json:6:"), "{said}");
-    assert!(said.contains("unknown field `horizon`"), "{said}");
+    let message = error.to_string();
+    assert!(message.starts_with("p.json:6:"), "{message}");
+    assert!(message.contains("unknown field `horizon`"), "{message}");
     let error = FaultPlan::from_json("p.json", &json[..json.len() / 2]).unwrap_err();
     assert!(error.to_string().contains("EOF"), "{error}");
     let error = FaultPlan::from_json("p.json", "nonsense").unwrap_err();
@@ -134,9 +134,9 @@ fn what_is_not_a_plan_is_refused_with_its_place() {
 fn a_file_that_cannot_be_read_is_named() {
     let error = FaultPlan::load(Path::new("/no/such/plan.json")).unwrap_err();
     assert!(matches!(error, PlanError::Unreadable { .. }));
-    let said = error.to_string();
-    assert!(said.starts_with("/no/such/plan.json: "), "{said}");
-    assert!(said.contains("No such file"), "{said}");
+    let message = error.to_string();
+    assert!(message.starts_with("/no/such/plan.json: "), "{message}");
+    assert!(message.contains("No such file"), "{message}");
 }
 
 #[test]
@@ -153,11 +153,11 @@ fn drawn_plans_are_read_back_as_they_were_written() {
         outcasts += u32::from(!plan.outcasts.is_empty());
         drifting += u32::from(plan.drift_bound_ppm > 10_000);
         let bound = plan.drift_bound_ppm;
-        let most = plan
+        let drifts = plan
             .clocks
             .iter()
             .map(|clock| clock.drift_ppm.unsigned_abs());
-        assert!(most.max() <= Some(bound), "{seed}");
+        assert!(drifts.max() <= Some(bound), "{seed}");
         for fault in &plan.faults {
             if let FaultKind::ClockDrift { drift_ppm, .. } = fault.kind {
                 assert!(drift_ppm.unsigned_abs() <= bound, "{seed}");
@@ -173,17 +173,17 @@ fn taking_a_fault_out_moves_no_other() {
     let menu = Menu::new("test");
     let mut symbolic = 0;
     for seed in 0..50 {
-        let whole = FaultPlan::draw(seed, &menu);
-        let strikes: Vec<Strike> = whole
+        let original = FaultPlan::draw(seed, &menu);
+        let strikes: Vec<Strike> = original
             .faults
             .iter()
-            .map(|fault| whole.strike(fault, Some(1)))
+            .map(|fault| original.strike(fault, Some(1)))
             .collect();
-        for place in 0..whole.faults.len() {
-            let mut rest = whole.clone();
-            rest.faults.remove(place);
+        for index in 0..original.faults.len() {
+            let mut rest = original.clone();
+            rest.faults.remove(index);
             let mut expected = strikes.clone();
-            expected.remove(place);
+            expected.remove(index);
             let found: Vec<Strike> = rest
                 .faults
                 .iter()
@@ -220,24 +220,24 @@ fn a_bridge_stands_beside_its_side_and_separates_somebody() {
 }
 
 #[test]
-fn a_mistake_is_told_with_line_and_field() {
+fn a_mistake_is_reported_with_line_and_field() {
     let json = quiet().to_json();
     let line = json
         .lines()
         .position(|line| line.contains("\"loss\""))
         .expect("it is there")
         + 1;
-    for (wrong, place) in [
+    for (invalid, location) in [
         ("7", format!("(line {line})")),
         ("[]", format!("p.json:{line}:")),
     ] {
-        let json = json.replace("\"loss\": 0.0", &format!("\"loss\": {wrong}"));
-        let said = FaultPlan::from_json("p.json", &json)
+        let json = json.replace("\"loss\": 0.0", &format!("\"loss\": {invalid}"));
+        let message = FaultPlan::from_json("p.json", &json)
             .unwrap_err()
             .to_string();
         assert!(
-            said.contains("network.loss: ") && said.contains(&place),
-            "{said}"
+            message.contains("network.loss: ") && message.contains(&location),
+            "{message}"
         );
     }
 }

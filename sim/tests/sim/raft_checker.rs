@@ -88,8 +88,8 @@ fn everybody_applies_the_same_without_holes() {
         property(checker.apply(2, 3, &[entry(2, 1, "b"), entry(3, 3, "c")])),
         None
     );
-    for wrong in [entry(2, 1, "x"), entry(2, 2, "b"), entry(4, 1, "d")] {
-        let found = base().apply(2, 1, &[wrong]);
+    for invalid in [entry(2, 1, "x"), entry(2, 2, "b"), entry(4, 1, "d")] {
+        let found = base().apply(2, 1, &[invalid]);
         assert_eq!(property(found), Some("state-machine-safety"));
     }
 }

@@ -4,7 +4,7 @@
 use holdfast_host::{Disk, OpenMode, UnixTime, read_exact_at};
 use holdfast_sim::{
     disk::{DiskFault, SimDisk},
-    draw::{Domain, Draws, bytes_hash, node_rng},
+    draw::{Domain, SeededRng, bytes_hash, node_rng},
     plan::{DiskProfile, PowerCutProfile},
 };
 use holdfast_sqlite::{
@@ -14,7 +14,7 @@ use std::path::Path;
 
 const PATH: &str = "/data/bank.db";
 const ACCOUNTS: i64 = 20;
-const EACH: i64 = 1_000;
+const INITIAL_BALANCE: i64 = 1_000;
 /// Seeds of each of the two ways in which power goes.
 const SEEDS: u64 = 5_000;
 
@@ -87,11 +87,11 @@ fn anything() -> DiskProfile {
 }
 
 /// Moves a random amount between random accounts.
-fn transfer(connection: &Connection, number: i64, draws: &mut Draws) -> Result<(), Error> {
-    let source = draws.range(1, ACCOUNTS as u64 + 1) as i64;
-    let target = draws.range(1, ACCOUNTS as u64 + 1) as i64;
-    let amount = draws.range(1, 50) as i64;
-    let note = vec![number as u8; draws.magnitude(1, 6_000) as usize];
+fn transfer(connection: &Connection, number: i64, rng: &mut SeededRng) -> Result<(), Error> {
+    let source = rng.range(1, ACCOUNTS as u64 + 1) as i64;
+    let target = rng.range(1, ACCOUNTS as u64 + 1) as i64;
+    let amount = rng.range(1, 50) as i64;
+    let note = vec![number as u8; rng.magnitude(1, 6_000) as usize];
     for (id, change) in [(source, -amount), (target, amount)] {
         connection
             .prepare_cached("UPDATE accounts SET balance = balance + ?2 WHERE id = ?1")?
@@ -107,7 +107,7 @@ struct Bank {
     disk: SimDisk,
     seed: u64,
     starts: u32,
-    draws: Draws,
+    rng: SeededRng,
     mutant: Option<Mutant>,
     /// Whether transactions have many transfers and exceed the page cache, so that pages reach the log before the commit.
     spills: bool,
@@ -125,7 +125,7 @@ impl Bank {
             disk,
             seed,
             starts: 0,
-            draws: Draws::new(seed, Domain::Scenario, 0),
+            rng: SeededRng::new(seed, Domain::Scenario, 0),
             mutant,
             spills: seed % 4 == 3,
             acknowledged: 0,
@@ -154,7 +154,7 @@ impl Bank {
         let last = self.acknowledged + count as i64;
         while self.acknowledged < last {
             let size = if self.spills {
-                self.draws.range(1, 20)
+                self.rng.range(1, 20)
             } else {
                 1
             };
@@ -162,18 +162,18 @@ impl Bank {
             let now = self.now();
             database.transaction(&mut self.disk, now, |transaction| -> Result<(), Error> {
                 for number in self.acknowledged + 1..=self.begun {
-                    if self.spills && self.draws.chance(0.2) {
+                    if self.spills && self.rng.chance(0.2) {
                         transaction.execute_batch("SAVEPOINT rejected")?;
-                        transfer(transaction, number, &mut self.draws)?;
+                        transfer(transaction, number, &mut self.rng)?;
                         transaction.execute_batch("ROLLBACK TO rejected; RELEASE rejected")?;
                     }
-                    transfer(transaction, number, &mut self.draws)?;
+                    transfer(transaction, number, &mut self.rng)?;
                 }
                 Ok(())
             })?;
             self.acknowledged = self.begun;
 
-            if self.draws.chance(0.03 * size as f64) {
+            if self.rng.chance(0.03 * size as f64) {
                 database.hold(&mut self.disk, now)?;
                 database.release(&mut self.disk, now)?;
             }
@@ -199,10 +199,10 @@ impl Bank {
     }
 
     /// A process works until power goes, at any operation of the disk; what it has open dies with it.
-    fn live_and_die(&mut self, most_operations: u64) -> Result<(), String> {
-        let operations = self.draws.magnitude(1, most_operations);
+    fn live_and_die(&mut self, max_operations: u64) -> Result<(), String> {
+        let operations = self.rng.magnitude(1, max_operations);
         self.disk.cut_after(operations);
-        let times = self.draws.range(5, 60);
+        let times = self.rng.range(5, 60);
         let lived = self.open().and_then(|mut database| {
             self.learn(&mut database)?;
             self.work(&mut database, times)?;
@@ -219,7 +219,7 @@ impl Bank {
 
     /// A process works until a sync fails, at any moment of its life, and ends; the machine does not.
     fn live_until_a_sync_fails(&mut self) -> Result<(), String> {
-        let times = self.draws.range(0, 30);
+        let times = self.rng.range(0, 30);
         let lived = self.open().and_then(|mut database| {
             self.learn(&mut database)?;
             self.work(&mut database, times)?;
@@ -245,9 +245,9 @@ impl Bank {
             .open()
             .map_err(|error| format!("cannot open: {error}"))?;
         let now = self.now();
-        let damage = database.damage(&mut self.disk, now);
-        if let Some(damage) = damage.map_err(|error| error.to_string())? {
-            return Err(format!("damaged: {damage}"));
+        let corruption = database.check_integrity(&mut self.disk, now);
+        if let Some(corruption) = corruption.map_err(|error| error.to_string())? {
+            return Err(format!("damaged: {corruption}"));
         }
         let found = database.read(&mut self.disk, now, |connection| {
             connection.query_row(
@@ -258,7 +258,7 @@ impl Bank {
             )
         });
         let (sum, count, last): (i64, i64, i64) = found.map_err(|error| error.to_string())?;
-        if sum != ACCOUNTS * EACH {
+        if sum != ACCOUNTS * INITIAL_BALANCE {
             return Err(format!("a transfer was torn: the accounts hold {sum}"));
         }
         if count != last || ![self.acknowledged, self.begun].contains(&last) {
@@ -269,7 +269,7 @@ impl Bank {
         }
         self.learn(&mut database)
             .map_err(|error| error.to_string())?;
-        if self.draws.chance(0.5) {
+        if self.rng.chance(0.5) {
             let closed = database.close(&mut self.disk, now);
             return closed.map_err(|error| format!("cannot close: {error}"));
         }
@@ -283,7 +283,7 @@ impl Bank {
     fn story(&mut self) -> Result<(), String> {
         for _ in 0..2 {
             self.live_and_die(2_000)?;
-            if self.draws.chance(1.0 / 3.0) {
+            if self.rng.chance(1.0 / 3.0) {
                 self.live_and_die(40)?;
             }
             self.verdict()?;
@@ -336,8 +336,13 @@ fn nothing_is_built_on_what_a_failed_sync_left() {
             let mut bank = Bank::new(seed, &profile, None);
             Some((seed, bank.story_of_a_failed_sync().err()?))
         };
-        let wrong: Vec<(u64, String)> = (0..SEEDS / 5).filter_map(story).collect();
-        assert!(wrong.is_empty(), "{}: {:?}", wrong.len(), wrong.first());
+        let failures: Vec<(u64, String)> = (0..SEEDS / 5).filter_map(story).collect();
+        assert!(
+            failures.is_empty(),
+            "{}: {:?}",
+            failures.len(),
+            failures.first()
+        );
     }
 }
 
@@ -347,8 +352,13 @@ fn no_power_cut_costs_a_committed_transaction() {
         return;
     }
     for profile in [lose_all(), anything()] {
-        let wrong = stories(&profile, None, SEEDS);
-        assert!(wrong.is_empty(), "{}: {:?}", wrong.len(), wrong.first());
+        let failures = stories(&profile, None, SEEDS);
+        assert!(
+            failures.is_empty(),
+            "{}: {:?}",
+            failures.len(),
+            failures.first()
+        );
     }
 }
 
@@ -359,8 +369,8 @@ fn a_disk_that_does_not_sync_is_found_out() {
         return;
     }
     for profile in [lose_all(), anything()] {
-        let wrong = stories(&profile, Some(Mutant::NoSync), 200);
-        assert!(wrong.len() > 100, "{}", wrong.len());
+        let failures = stories(&profile, Some(Mutant::NoSync), 200);
+        assert!(failures.len() > 100, "{}", failures.len());
     }
 }
 
@@ -371,8 +381,8 @@ fn names_that_come_and_go_are_found_out() {
         return;
     }
     for profile in [lose_all(), anything()] {
-        let wrong = stories(&profile, Some(Mutant::LaxNames), 200);
-        assert!(wrong.len() > 20, "{}", wrong.len());
+        let failures = stories(&profile, Some(Mutant::LaxNames), 200);
+        assert!(failures.len() > 20, "{}", failures.len());
     }
 }
 

@@ -32,13 +32,13 @@ struct Attempt {
 impl<'a> Builder<'a> {
     pub(super) fn lock(root: &'a Path, output: Output) -> Result<Self, XtaskError> {
         let directory = cargo::target_directory(root).join("mutate");
-        let what = format!("lock {}", directory.display());
+        let operation = format!("lock {}", directory.display());
         let lock = std::fs::create_dir_all(&directory)
             .and_then(|()| File::create(directory.join("lock")))
-            .map_err(XtaskError::io(&what))?;
+            .map_err(XtaskError::io(&operation))?;
         if lock.try_lock().is_err() {
             output.note("waiting for another `cargo xtask mutate` to finish");
-            lock.lock().map_err(XtaskError::io(what))?;
+            lock.lock().map_err(XtaskError::io(operation))?;
         }
         Ok(Builder {
             root,
@@ -86,8 +86,8 @@ impl<'a> Builder<'a> {
             uncompilable.extend(causes);
         };
 
-        let what = format!("write {}", cache.display());
-        std::fs::write(&cache, uncompilable).map_err(XtaskError::io(what))?;
+        let operation = format!("write {}", cache.display());
+        std::fs::write(&cache, uncompilable).map_err(XtaskError::io(operation))?;
         let path = |program: &Program| {
             let name = &program.binary;
             let path = attempt.binaries.get(name).cloned();

@@ -40,13 +40,13 @@ impl Tree {
 
     /// Returns all mutants of the files that `lanes` cover. If `prefixes` are given, a file's path must start with one.
     pub(super) fn mutants(&self, lanes: &[TestedLane], prefixes: &[String]) -> Vec<Mutant> {
-        let is_wanted = |file: &&String| {
+        let is_selected = |file: &&String| {
             lanes.iter().any(|lane| lane.covers(file))
                 && (prefixes.is_empty() || prefixes.iter().any(|prefix| file.starts_with(prefix)))
         };
 
         let mut mutants = Vec::new();
-        for file in self.files.keys().filter(is_wanted) {
+        for file in self.files.keys().filter(is_selected) {
             match find::mutants(file, &self.text(file)) {
                 Ok(found) => mutants.extend(found),
                 // syn rejects some valid code. If the code is invalid, the build reports it.
@@ -63,8 +63,8 @@ impl Tree {
     pub(super) fn write(&self, directory: &Path, mutants: &[&Mutant]) -> Result<(), XtaskError> {
         let rewritten = self.instrument(mutants)?;
         if directory.exists() {
-            let what = format!("remove outdated files from {}", directory.display());
-            (self.remove_outdated(directory, "")).map_err(XtaskError::io(what))?;
+            let operation = format!("remove outdated files from {}", directory.display());
+            (self.remove_outdated(directory, "")).map_err(XtaskError::io(operation))?;
         }
 
         for (name, original) in &self.files {

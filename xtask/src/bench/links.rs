@@ -106,7 +106,7 @@ pub fn table(rows: &[CheckerRow]) -> String {
     };
     for row in rows {
         match &row.skipped {
-            Some(why) => list(format!("SKIPPED: {}:", row.name), vec![why.clone()]),
+            Some(reason) => list(format!("SKIPPED: {}:", row.name), vec![reason.clone()]),
             None => {
                 let words = row.note.split("; ").map(String::from).collect();
                 list(format!("{}:", row.name), words);
@@ -126,7 +126,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_checker_that_did_not_run_is_told_of_aloud() {
+    fn a_checker_that_did_not_run_is_reported_prominently() {
         let ran = CheckerRow {
             name: "quick 1.0".into(),
             faults: 3,

@@ -119,7 +119,7 @@ impl Builder<'_> {
     /// Builds a program whose baselines enable features that the engine must not have.
     fn standalone(&self, package: &str, binary: &str) -> Result<Program, XtaskError> {
         let options = ["--features", "rivals", "--release"];
-        let path = cargo::build_alone(self.root, package, binary, &options, self.output)?;
+        let path = cargo::build_standalone(self.root, package, binary, &options, self.output)?;
         Ok(Program::new(path, &["--json"]))
     }
 

@@ -34,7 +34,7 @@ pub struct Arguments {
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let output = Output::of(arguments.json);
     let notices = notices(root, "holdfast-node")?;
-    let engine = cargo::build_alone(
+    let engine = cargo::build_standalone(
         root,
         "holdfast-node",
         "engine",
@@ -66,7 +66,7 @@ fn simulator(root: &Path, output: Output) -> Result<PathBuf, XtaskError> {
         .zip(PROGRAMS)
     {
         all_notices += &format!("{program}\n\n{}\n", notices(root, package)?);
-        programs.push(cargo::build_alone(
+        programs.push(cargo::build_standalone(
             root,
             package,
             program,
@@ -250,12 +250,12 @@ fn glibc(program: &[u8]) -> String {
 
 fn install(from: &Path, to: &Path, mode: u32) -> Result<(), XtaskError> {
     use std::os::unix::fs::PermissionsExt;
-    let what = || format!("copy {} to {}", from.display(), to.display());
+    let operation = || format!("copy {} to {}", from.display(), to.display());
     let directory = to.parent().expect("the file has a parent directory");
-    std::fs::create_dir_all(directory).map_err(XtaskError::io(what()))?;
-    std::fs::copy(from, to).map_err(XtaskError::io(what()))?;
+    std::fs::create_dir_all(directory).map_err(XtaskError::io(operation()))?;
+    std::fs::copy(from, to).map_err(XtaskError::io(operation()))?;
     let permissions = std::fs::Permissions::from_mode(mode);
-    std::fs::set_permissions(to, permissions).map_err(XtaskError::io(what()))
+    std::fs::set_permissions(to, permissions).map_err(XtaskError::io(operation()))
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, XtaskError> {

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::JoinHandle;
 
 /// The number of output lines to keep.
-const MAX_KEPT_LINES: usize = 60;
+const MAX_RETAINED_LINES: usize = 60;
 /// The number of lines of a panic message to show.
 const MAX_PANIC_LINES: usize = 6;
 
@@ -75,7 +75,7 @@ impl ProcessOutput {
         if is_panic || (1..MAX_PANIC_LINES).contains(&self.panic.len()) {
             self.panic.push(line.clone());
         }
-        if self.lines.len() == MAX_KEPT_LINES {
+        if self.lines.len() == MAX_RETAINED_LINES {
             self.lines.pop_front();
         }
         self.lines.push_back(line);
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn what_breaks_something_is_told_with_its_last_words() {
+    fn a_failure_is_reported_with_its_last_output() {
         let script = "echo '#12 NEW cov: 3 ft: 4' >&2; echo \"thread '<unnamed>' panicked at x.rs:1\" >&2; \
                       echo 'it broke' >&2; \
                       echo \"artifact_prefix='a/'; Test unit written to a/crash-1\" >&2; exit 77";

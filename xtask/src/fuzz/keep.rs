@@ -19,13 +19,13 @@ pub struct Merged {
     pub bytes: u64,
 }
 
-/// Replaces the contents of `kept` with a minimal subset of `corpus` and `kept` that has the same coverage. With
+/// Replaces the contents of `fixtures` with a minimal subset of `corpus` and `fixtures` that has the same coverage. With
 /// `counts`, edge hit counts are part of the coverage.
 pub fn merge(
     program: &Path,
     counts: bool,
     corpus: &Path,
-    kept: &Path,
+    fixtures: &Path,
 ) -> Result<Merged, XtaskError> {
     let fewest = tempfile::tempdir().map_err(XtaskError::io(
         "create a directory for the minimised corpus",
@@ -33,7 +33,7 @@ pub fn merge(
     let merging = Command::new(program)
         .arg("-set_cover_merge=1")
         .arg(format!("-use_counters={}", u8::from(counts)))
-        .args([fewest.path(), kept, corpus])
+        .args([fewest.path(), fixtures, corpus])
         .stdin(Stdio::null())
         .output()
         .map_err(XtaskError::io("start libFuzzer"))?;
@@ -44,21 +44,21 @@ pub fn merge(
             problem: format!("exited with {}:\n{stderr}", merging.status),
         });
     }
-    replace(kept, fewest.path())?;
-    measure(kept, edges(&stderr))
+    replace(fixtures, fewest.path())?;
+    measure(fixtures, edges(&stderr))
 }
 
-/// Counts the inputs in `kept` and their bytes.
-pub fn measure(kept: &Path, edges: u64) -> Result<Merged, XtaskError> {
+/// Counts the inputs in `fixtures` and their bytes.
+pub fn measure(fixtures: &Path, edges: u64) -> Result<Merged, XtaskError> {
     let mut merged = Merged {
         edges,
         ..Merged::default()
     };
-    for file in files(kept)? {
+    for file in files(fixtures)? {
         merged.inputs += 1;
-        let what = format!("read {}", file.display());
+        let operation = format!("read {}", file.display());
         merged.bytes += std::fs::metadata(&file)
-            .map_err(XtaskError::io(what))?
+            .map_err(XtaskError::io(operation))?
             .len();
     }
     Ok(merged)
@@ -71,31 +71,31 @@ fn edges(stderr: &str) -> u64 {
     numbers.max().unwrap_or(0)
 }
 
-/// Replaces the contents of `kept` with those of `fewest`, but keeps inputs that once caused a failure.
-fn replace(kept: &Path, fewest: &Path) -> Result<(), XtaskError> {
+/// Replaces the contents of `fixtures` with those of `fewest`, but keeps inputs that once caused a failure.
+fn replace(fixtures: &Path, fewest: &Path) -> Result<(), XtaskError> {
     let name = |file: &Path| file.file_name().unwrap_or_default().to_os_string();
-    for file in files(kept)? {
+    for file in files(fixtures)? {
         let has_broken = FAILURE_PREFIXES
             .iter()
             .any(|broke| name(&file).to_string_lossy().starts_with(broke));
         if !has_broken && !fewest.join(name(&file)).is_file() {
-            let what = format!("remove {}", file.display());
-            std::fs::remove_file(&file).map_err(XtaskError::io(what))?;
+            let operation = format!("remove {}", file.display());
+            std::fs::remove_file(&file).map_err(XtaskError::io(operation))?;
         }
     }
     for file in files(fewest)? {
-        let destination = kept.join(name(&file));
-        let what = format!("write {}", destination.display());
-        std::fs::copy(&file, &destination).map_err(XtaskError::io(what))?;
+        let destination = fixtures.join(name(&file));
+        let operation = format!("write {}", destination.display());
+        std::fs::copy(&file, &destination).map_err(XtaskError::io(operation))?;
     }
     Ok(())
 }
 
 fn files(directory: &Path) -> Result<Vec<PathBuf>, XtaskError> {
-    let what = || format!("list {}", directory.display());
+    let operation = || format!("list {}", directory.display());
     let mut files = Vec::new();
-    for entry in std::fs::read_dir(directory).map_err(XtaskError::io(what()))? {
-        files.push(entry.map_err(XtaskError::io(what()))?.path());
+    for entry in std::fs::read_dir(directory).map_err(XtaskError::io(operation()))? {
+        files.push(entry.map_err(XtaskError::io(operation()))?.path());
     }
     files.sort();
     Ok(files)
@@ -107,21 +107,21 @@ mod tests {
 
     #[test]
     fn what_reaches_nothing_new_goes_and_what_broke_something_stays() {
-        let (kept, fewest) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let (fixtures, fewest) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         for name in ["old", "both", "crash-1", "timeout-2"] {
-            std::fs::write(kept.path().join(name), name).unwrap();
+            std::fs::write(fixtures.path().join(name), name).unwrap();
         }
         for name in ["both", "new"] {
             std::fs::write(fewest.path().join(name), name).unwrap();
         }
-        replace(kept.path(), fewest.path()).unwrap();
-        let left = files(kept.path()).unwrap();
+        replace(fixtures.path(), fewest.path()).unwrap();
+        let left = files(fixtures.path()).unwrap();
         let names: Vec<_> = left.iter().map(|file| file.file_name().unwrap()).collect();
         assert_eq!(names, ["both", "crash-1", "new", "timeout-2"]);
     }
 
     #[test]
-    fn edges_are_the_most_that_were_told() {
+    fn edges_are_the_maximum_reported() {
         assert_eq!(
             edges("#8\tpulse  cov: 12 exec/s: 0\n#9\tDONE   cov: 31 exec/s: 0 rss: 40Mb\n"),
             31

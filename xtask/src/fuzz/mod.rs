@@ -112,12 +112,12 @@ fn format_report(target: &Target, report: &Report) -> String {
         target,
         executions,
         edges,
-        kept,
-        kept_bytes,
+        kept: retained,
+        kept_bytes: retained_bytes,
         broken_by,
     } = report;
     let mut text = format!(
-        "{target}: {executions} executions, {edges} edges covered, {kept} inputs ({kept_bytes} bytes) kept in {fixtures}"
+        "{target}: {executions} executions, {edges} edges covered, {retained} inputs ({retained_bytes} bytes) kept in {fixtures}"
     );
     for input in broken_by {
         text += &format!(
@@ -193,9 +193,9 @@ fn fuzz(
     arguments: &Arguments,
     output: Output,
 ) -> Result<Report, XtaskError> {
-    let kept = root.join(target.fixtures());
+    let fixtures = root.join(target.fixtures());
     let corpus = root.join("target/fuzz/corpus").join(target.name);
-    for directory in [&kept, &corpus] {
+    for directory in [&fixtures, &corpus] {
         std::fs::create_dir_all(directory)
             .map_err(XtaskError::io(format!("make {}", directory.display())))?;
     }
@@ -206,7 +206,7 @@ fn fuzz(
         command
             .current_dir(root)
             .env("HOLDFAST_FUZZ_TARGET", target.name)
-            .args([&corpus, &kept])
+            .args([&corpus, &fixtures])
             .arg(format!("-max_total_time={seconds}"))
             .arg(format!("-max_len={}", target.longest))
             // Every input must be handled quickly and with little memory.
@@ -237,8 +237,8 @@ fn fuzz(
     }
     let spinner = output.spinner(&format!("{}: minimising the corpus", target.name));
     let merged = match target.suite {
-        Suite::Dht { keeps_counts } => keep::merge(program, keeps_counts, &corpus, &kept)?,
-        Suite::Parsers => keep::measure(&kept, edges.unwrap_or(0))?,
+        Suite::Dht { keeps_counts } => keep::merge(program, keeps_counts, &corpus, &fixtures)?,
+        Suite::Parsers => keep::measure(&fixtures, edges.unwrap_or(0))?,
     };
     spinner.finish_and_clear();
     Ok(Report {
@@ -327,14 +327,14 @@ mod tests {
             kept_bytes: 8,
             broken_by: Vec::new(),
         };
-        let fine = "codec: 5 executions, 6 edges covered, 7 inputs (8 bytes) kept in fixtures/fuzz/kademlia/codec";
-        assert_eq!(format_report(&TARGETS[0], &report), fine);
+        let success = "codec: 5 executions, 6 edges covered, 7 inputs (8 bytes) kept in fixtures/fuzz/kademlia/codec";
+        assert_eq!(format_report(&TARGETS[0], &report), success);
         report
             .broken_by
             .push("fixtures/fuzz/kademlia/codec/crash-12".into());
         let text = format_report(&TARGETS[0], &report);
         assert!(
-            text.starts_with(fine)
+            text.starts_with(success)
                 && text.contains("FAILED on input fixtures/fuzz/kademlia/codec/crash-12\n")
         );
     }

@@ -4,7 +4,7 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Target {
     pub name: &'static str,
-    pub what: &'static str,
+    pub description: &'static str,
     pub suite: Suite,
     /// The maximum input length in bytes.
     pub longest: usize,
@@ -26,7 +26,7 @@ pub enum Suite {
 pub const TARGETS: &[Target] = &[
     Target {
         name: "codec",
-        what: "DHT datagrams and bencode: decode, encode, decode again",
+        description: "DHT datagrams and bencode: decode, encode, decode again",
         suite: Suite::Dht { keeps_counts: true },
         // Slightly above the maximum accepted datagram size.
         longest: 2_112,
@@ -34,14 +34,14 @@ pub const TARGETS: &[Target] = &[
     },
     Target {
         name: "formats",
-        what: "saved routing tables, magnet links, compact encodings, IDs",
+        description: "saved routing tables, magnet links, compact encodings, IDs",
         suite: Suite::Dht { keeps_counts: true },
         longest: 4_096,
         sees_comparisons: true,
     },
     Target {
         name: "node",
-        what: "event sequences for a DHT node among honest and malicious peers",
+        description: "event sequences for a DHT node among honest and malicious peers",
         suite: Suite::Dht {
             keeps_counts: false,
         },
@@ -80,10 +80,10 @@ pub const TARGETS: &[Target] = &[
     parser("yjs", 1_024, "updates: applied, edited, read and encoded"),
 ];
 
-const fn parser(name: &'static str, longest: usize, what: &'static str) -> Target {
+const fn parser(name: &'static str, longest: usize, description: &'static str) -> Target {
     Target {
         name,
-        what,
+        description,
         suite: Suite::Parsers,
         longest,
         sees_comparisons: true,
@@ -116,6 +116,6 @@ impl Target {
 
 /// Returns a listing with one line per target.
 pub fn list() -> String {
-    let line = |target: &Target| format!("  {:<12} {}", target.name, target.what);
+    let line = |target: &Target| format!("  {:<12} {}", target.name, target.description);
     TARGETS.iter().map(line).collect::<Vec<_>>().join("\n")
 }

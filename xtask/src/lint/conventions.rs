@@ -52,11 +52,11 @@ pub fn check(root: &Path) -> Result<Vec<Finding>, XtaskError> {
 }
 
 fn top(root: &Path) -> Result<Vec<Finding>, XtaskError> {
-    let what = || format!("list {}", root.display());
-    let mut there = Vec::new();
-    for entry in std::fs::read_dir(root).map_err(XtaskError::io(what()))? {
-        let entry = entry.map_err(XtaskError::io(what()))?;
-        there.push(entry.file_name().to_string_lossy().into_owned());
+    let operation = || format!("list {}", root.display());
+    let mut present = Vec::new();
+    for entry in std::fs::read_dir(root).map_err(XtaskError::io(operation()))? {
+        let entry = entry.map_err(XtaskError::io(operation()))?;
+        present.push(entry.file_name().to_string_lossy().into_owned());
     }
     let finding = |name: &str, problem: &str, instead: String| Finding {
         file: PathBuf::from(name),
@@ -69,11 +69,14 @@ fn top(root: &Path) -> Result<Vec<Finding>, XtaskError> {
         !name.starts_with('.') && !TOP.contains(&name.as_str()) && !IGNORED.contains(&name.as_str())
     };
     let mut findings = Vec::new();
-    for name in there.iter().filter(unknown) {
+    for name in present.iter().filter(unknown) {
         let instead = "move it into the appropriate directory (see ARCHITECTURE.md)".to_string();
         findings.push(finding(name, "unexpected top-level entry", instead));
     }
-    for name in TOP.iter().filter(|name| !there.iter().any(|n| n == *name)) {
+    for name in TOP
+        .iter()
+        .filter(|name| !present.iter().any(|n| n == *name))
+    {
         let instead = "restore it, or update the documented layout and this rule".to_string();
         findings.push(finding(name, "missing top-level entry", instead));
     }

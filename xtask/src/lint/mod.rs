@@ -1,6 +1,6 @@
 //! `cargo xtask lint`: workspace rules that the compiler does not check.
 //!
-//! Cargo runs rustfmt and clippy; the other checks are implemented here. [`floors`] checks layer dependencies with
+//! Cargo runs rustfmt and clippy; the other checks are implemented here. [`layers`] checks layer dependencies with
 //! `cargo metadata`, [`source`] checks that code uses the `Host` where it must, and [`conventions`] checks the
 //! directory layout. `clippy.toml` bans the same calls individually, using type information; the source scan bans whole
 //! modules and cannot be overridden by an `allow`.
@@ -8,7 +8,7 @@
 pub mod conventions;
 mod external;
 mod features;
-pub mod floors;
+pub mod layers;
 mod size;
 pub mod source;
 mod terms;
@@ -205,7 +205,7 @@ fn closing(report: &Report) -> String {
 
 /// Runs the built-in checks and returns their findings, sorted by file and line.
 pub fn findings(root: &Path) -> Result<Vec<Finding>, XtaskError> {
-    let mut all = floors::check(root)?;
+    let mut all = layers::check(root)?;
     all.extend(source::check(root)?);
     all.extend(conventions::check(root)?);
     all.extend(terms::check(root)?);
@@ -219,15 +219,15 @@ pub fn findings(root: &Path) -> Result<Vec<Finding>, XtaskError> {
 /// and hidden directories.
 pub(crate) fn files(root: &Path, dir: &Path, endings: &[&str]) -> Result<Vec<PathBuf>, XtaskError> {
     let mut found = Vec::new();
-    let mut folders = vec![root.join(dir)];
-    while let Some(folder) = folders.pop() {
-        let what = || format!("list {}", folder.display());
-        for entry in std::fs::read_dir(&folder).map_err(XtaskError::io(what()))? {
-            let entry = entry.map_err(XtaskError::io(what()))?;
+    let mut directories = vec![root.join(dir)];
+    while let Some(directory) = directories.pop() {
+        let operation = || format!("list {}", directory.display());
+        for entry in std::fs::read_dir(&directory).map_err(XtaskError::io(operation()))? {
+            let entry = entry.map_err(XtaskError::io(operation()))?;
             let name = entry.file_name().to_string_lossy().into_owned();
-            let kind = entry.file_type().map_err(XtaskError::io(what()))?;
+            let kind = entry.file_type().map_err(XtaskError::io(operation()))?;
             if kind.is_dir() && name != "target" && !name.starts_with('.') {
-                folders.push(entry.path());
+                directories.push(entry.path());
             } else if kind.is_file() && endings.iter().any(|ending| name.ends_with(ending)) {
                 let path = entry.path();
                 let relative = path

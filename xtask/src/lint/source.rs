@@ -230,32 +230,33 @@ pub fn check_file(file: &Path, source: &str) -> Vec<Finding> {
 
 fn is_exempt(file: &Path, words: &[&str]) -> bool {
     let ban = words.join("::");
-    let here = |(prefix, lifted): &(&str, &str)| {
+    let applies = |(prefix, lifted): &(&str, &str)| {
         file.starts_with(prefix) && [ban.as_str(), "*"].contains(lifted)
     };
-    EXEMPTIONS.iter().any(here)
+    EXEMPTIONS.iter().any(applies)
 }
 
 /// Drops every item under `#[cfg(test)]`.
 fn without_tests(tokens: Vec<Token<'_>>) -> Vec<Token<'_>> {
-    let mut kept = Vec::with_capacity(tokens.len());
+    let mut retained = Vec::with_capacity(tokens.len());
     let mut at = 0;
     while at < tokens.len() {
         if let Some(behind) = behind_marker(&tokens, at) {
             at = item_end(&tokens, behind);
         } else {
-            kept.push(tokens[at]);
+            retained.push(tokens[at]);
             at += 1;
         }
     }
-    kept
+    retained
 }
 
 /// Returns the index after the `#[cfg(test)]` attribute that starts at `at`, if there is one.
 fn behind_marker(tokens: &[Token<'_>], at: usize) -> Option<usize> {
     let marker = ["#", "[", "cfg", "(", "test", ")", "]"];
-    let here = tokens[at..].iter().map(|token| token.text);
-    here.take(marker.len())
+    let upcoming = tokens[at..].iter().map(|token| token.text);
+    upcoming
+        .take(marker.len())
         .eq(marker)
         .then_some(at + marker.len())
 }

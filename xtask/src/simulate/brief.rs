@@ -59,9 +59,9 @@ impl fmt::Display for Brief<'_> {
             writeln!(f, "{search}")?;
         }
         writeln!(f, "{:<10}  {}", "report", self.page())?;
-        for (n, (command, what)) in self.next().iter().enumerate() {
+        for (n, (command, description)) in self.next().iter().enumerate() {
             let label = if n == 0 { "next" } else { "" };
-            writeln!(f, "{label:<10}  {command:<62}  {what}")?;
+            writeln!(f, "{label:<10}  {command:<62}  {description}")?;
         }
         writeln!(f, "simulate: {}", outcome.closing())
     }
@@ -151,8 +151,8 @@ impl Brief<'_> {
         }
         let mut targets = self.0.targets().iter();
         let is_core = targets.all(|target| CORE.contains(&target.scenario.as_str()));
-        let what = match self.0.targets() {
-            [first, rest @ ..] if rest.iter().all(|it| it.scenario == first.scenario) => {
+        let description = match self.0.targets() {
+            [first, rest @ ..] if rest.iter().all(|target| target.scenario == first.scenario) => {
                 format!(" {}", first.scenario)
             }
             _ if is_core => " --core".to_owned(),
@@ -164,7 +164,7 @@ impl Brief<'_> {
                 "plant a known etcd bug and detect it",
             ),
             (
-                format!("cargo xtask simulate{what} --minutes 10 --fresh"),
+                format!("cargo xtask simulate{description} --minutes 10 --fresh"),
                 "run longer, with new seeds",
             ),
         ]

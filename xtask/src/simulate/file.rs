@@ -23,9 +23,9 @@ pub(crate) fn build(root: &Path, file: &str) -> Result<PathBuf, XtaskError> {
     // The simulator reports a file that is not text.
     let text = holdfast_record::text::decode(bytes).unwrap_or_default();
     let [simulator, reporter] = PROGRAMS;
-    let announce = |what| {
+    let announce = |description| {
         Output::Text.note(&format!(
-            "building {what}; the first time, this takes minutes"
+            "building {description}; the first time, this takes minutes"
         ));
     };
 

@@ -71,8 +71,8 @@ impl<'a> Hunt<'a> {
     ) -> Result<(), XtaskError> {
         let end = time.map(|time| Instant::now() + time);
         for (n, target) in targets.iter().enumerate() {
-            let here = Instant::now();
-            let left = end.map(|end| end.saturating_duration_since(here));
+            let now = Instant::now();
+            let left = end.map(|end| end.saturating_duration_since(now));
             // Time that one lane leaves unused goes to the later ones.
             let time = left.map(|left| left / (targets.len() - n) as u32);
             let varies =
@@ -88,7 +88,7 @@ impl<'a> Hunt<'a> {
                 Some(time) => self.vary(target, &records, time, outcome)?,
                 None => None,
             };
-            let line = progress_line(target, &records, here.elapsed());
+            let line = progress_line(target, &records, now.elapsed());
             outcome.add(target, records, self.arguments.mutant.is_none());
             outcome.determinism.push(determinism);
             self.page(target, outcome)?;
@@ -165,7 +165,7 @@ impl<'a> Hunt<'a> {
         target: &Target,
         share: &Share,
     ) -> Result<(Vec<SeedRecord>, Determinism), XtaskError> {
-        let what = format!("{} {}", target.scenario, target.info.lane);
+        let label = format!("{} {}", target.scenario, target.info.lane);
         let Range { start, end } = share.seeds;
         let length = (end - start).div_ceil(4 * self.parallel as u64);
         // A low default seed count means that the lane's seeds are slow. The full lane starts a process for each seed anyway.
@@ -182,8 +182,8 @@ impl<'a> Hunt<'a> {
             .take_while(|(n, _)| *n < first || share.until.is_none_or(|end| Instant::now() < end))
             .map(|(_, seeds)| self.job(target, seeds, Order::Up));
         let records = match share.until {
-            Some(until) => self.records(self.worker, jobs, self.output.countdown(until, &what))?,
-            None => self.records(self.worker, jobs, self.output.bar(end - start, &what))?,
+            Some(until) => self.records(self.worker, jobs, self.output.countdown(until, &label))?,
+            None => self.records(self.worker, jobs, self.output.bar(end - start, &label))?,
         };
 
         let ran = records.len() as u64;
@@ -198,7 +198,7 @@ impl<'a> Hunt<'a> {
         let jobs = slices
             .into_iter()
             .map(|seeds| self.job(target, seeds, Order::Down));
-        let bar = self.output.bar(sampled, &format!("{what}, rerun"));
+        let bar = self.output.bar(sampled, &format!("{label}, rerun"));
         let again = self.records(self.rerunner, jobs, bar)?;
         let divergences = again
             .values()
@@ -261,10 +261,10 @@ impl<'a> Hunt<'a> {
         outcome.shrink_first_failure(self.worker, target, None)?;
         let divergence = Divergence::between(&shown, &again);
         let mut checks = outcome.determinism.iter_mut();
-        let here =
+        let matches_target =
             |d: &&mut Determinism| d.scenario == target.scenario && d.lane == target.info.lane;
         let determinism = checks
-            .find(here)
+            .find(matches_target)
             .expect("every target was checked for determinism");
         determinism.seeds = determinism.seeds.max(1);
         if let Some(divergence) = divergence
@@ -294,15 +294,15 @@ fn gate_seeds(root: &Path, target: &Target) -> Result<u64, XtaskError> {
 }
 
 /// Formats the progress line for a finished scenario and lane.
-fn progress_line(target: &Target, records: &[SeedRecord], took: Duration) -> String {
+fn progress_line(target: &Target, records: &[SeedRecord], elapsed: Duration) -> String {
     let failed = records.iter().filter(|r| r.failure.is_some()).count();
     let failed = match failed {
         0 => "no failures".to_owned(),
         n => format!("{n} FAILED"),
     };
-    let what = format!("{} {}", target.scenario, target.info.lane);
-    let (seeds, took) = (records.len(), took.as_secs_f64());
-    format!("{what:<16} {seeds:>6} seeds in {took:>5.1} s, {failed}")
+    let label = format!("{} {}", target.scenario, target.info.lane);
+    let (seeds, elapsed) = (records.len(), elapsed.as_secs_f64());
+    format!("{label:<16} {seeds:>6} seeds in {elapsed:>5.1} s, {failed}")
 }
 
 /// Returns the seeds to rerun: 200 in four slices spread over the range, or all of them if there are fewer.
@@ -337,13 +337,13 @@ fn chunks(seeds: Range<u64>, length: u64) -> impl Iterator<Item = Range<u64>> + 
 impl Divergence {
     /// Returns the difference between two runs of one seed, if any. All record fields except CPU time must match.
     fn between(first: &SeedRecord, second: &SeedRecord) -> Option<Divergence> {
-        let (one, other) = (comparable(first), comparable(second));
-        if one == other {
+        let (left, other) = (comparable(first), comparable(second));
+        if left == other {
             return None;
         }
-        let fields = serde_json::Map::keys(&one);
+        let fields = serde_json::Map::keys(&left);
         let differing: Vec<&str> = fields
-            .filter(|field| one.get(*field) != other.get(*field))
+            .filter(|field| left.get(*field) != other.get(*field))
             .map(String::as_str)
             .collect();
         let story = |record: &SeedRecord| match &record.failure {

@@ -21,7 +21,7 @@ pub(super) fn xml(outcome: &Outcome) -> io::Result<Vec<u8>> {
         .iter()
         .map(|target| Case::new(outcome, target))
         .collect();
-    let count = |wanted: fn(&&Case) -> bool| cases.iter().filter(wanted).count().to_string();
+    let count = |predicate: fn(&&Case) -> bool| cases.iter().filter(predicate).count().to_string();
     let totals = [
         ("name", "simulate".to_owned()),
         ("tests", cases.len().to_string()),

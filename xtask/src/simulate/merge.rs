@@ -69,20 +69,24 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
 /// Merges the shards in `directories`, and writes the report of the whole run.
 pub fn merge(root: &Path, directories: &[PathBuf]) -> Result<Outcome, XtaskError> {
     let manifests = read_manifests(directories)?;
-    let Manifest { run, places, .. } = &manifests[0].0;
-    let folder = RunDirectory::create(root, &format!("{run}-merged"))?;
+    let Manifest {
+        run,
+        places: targets,
+        ..
+    } = &manifests[0].0;
+    let run_dir = RunDirectory::create(root, &format!("{run}-merged"))?;
 
     let mut records = Vec::new();
     let mut shards = Vec::new();
     for (manifest, directory) in &manifests {
-        let shard = import(directory, &folder, manifest.shard)?;
+        let shard = import(directory, &run_dir, manifest.shard)?;
         records.extend(read_records(directory, shard.seeds)?);
         shards.push(shard);
     }
 
     // Coverage marks are checked over the seeds of all shards.
-    let mut merged = Outcome::new(folder, shards[0].mutant.clone());
-    for target in places {
+    let mut merged = Outcome::new(run_dir, shards[0].mutant.clone());
+    for target in targets {
         let own = records.extract_if(.., |record| target.holds(&record.scenario, record.lane));
         merged.add(target, own.collect(), merged.mutant.is_none());
     }

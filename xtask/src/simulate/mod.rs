@@ -269,10 +269,10 @@ pub fn run_with(
     }
     // Validated first: the scenario names the directory that the run replaces.
     let targets = targets(&scenarios, arguments.scenario.as_deref(), arguments.lane)?;
-    let folder = || RunDirectory::create(root, &run_name(arguments));
+    let directory = || RunDirectory::create(root, &run_name(arguments));
     match (&arguments.replay, arguments.seed) {
-        (Some(plan), _) => one::replay(worker, &scenarios, arguments, plan, folder()?),
-        (None, Some(seed)) => one::seed(worker, &targets, arguments, seed, folder()?),
+        (Some(plan), _) => one::replay(worker, &scenarios, arguments, plan, directory()?),
+        (None, Some(seed)) => one::seed(worker, &targets, arguments, seed, directory()?),
         (None, None) => run_stages(root, arguments, [Ok((vec![worker.clone()], 1.0))], None),
     }
 }
@@ -289,8 +289,8 @@ fn run_stages(
     let suffix = arguments
         .shard
         .map(|Shard { index, count }| format!("-shard-{index}-of-{count}"));
-    let folder = RunDirectory::create(root, &format!("{name}{}", suffix.unwrap_or_default()))?;
-    let mut outcome = Outcome::new(folder, arguments.mutant.clone());
+    let directory = RunDirectory::create(root, &format!("{name}{}", suffix.unwrap_or_default()))?;
+    let mut outcome = Outcome::new(directory, arguments.mutant.clone());
 
     let left_out = unaffected(root, arguments)?;
 
@@ -379,8 +379,10 @@ pub fn targets(
         let lane = lane
             .map(|l| format!(" in the {l} lane"))
             .unwrap_or_default();
-        let what = name.unwrap_or("the scenario set");
-        return Err(XtaskError::Usage(format!("{what} does not run{lane}")));
+        let description = name.unwrap_or("the scenario set");
+        return Err(XtaskError::Usage(format!(
+            "{description} does not run{lane}"
+        )));
     }
     Ok(targets)
 }

@@ -15,13 +15,13 @@ pub(super) fn seed(
     targets: &[Target],
     arguments: &Arguments,
     seed: u64,
-    folder: RunDirectory,
+    directory: RunDirectory,
 ) -> Result<Outcome, XtaskError> {
     let began = Instant::now();
     let end = seed
         .checked_add(1)
         .ok_or_else(|| XtaskError::Usage(format!("seed {seed} is out of range")))?;
-    let mut outcome = Outcome::new(folder, arguments.mutant.clone());
+    let mut outcome = Outcome::new(directory, arguments.mutant.clone());
     for target in targets {
         let job = Job {
             scenario: target.scenario.clone(),
@@ -61,7 +61,7 @@ pub(super) fn replay(
     scenarios: &[ScenarioInfo],
     arguments: &Arguments,
     plan: &Path,
-    folder: RunDirectory,
+    directory: RunDirectory,
 ) -> Result<Outcome, XtaskError> {
     let began = Instant::now();
     let scenario = match &arguments.scenario {
@@ -69,7 +69,7 @@ pub(super) fn replay(
         None => scenario_of(plan)?,
     };
     known(scenarios, &scenario)?;
-    let mut outcome = Outcome::new(folder, arguments.mutant.clone());
+    let mut outcome = Outcome::new(directory, arguments.mutant.clone());
     let timeline = timeline_file()?;
     let mutant = arguments.mutant.as_deref();
     let record = worker.replay(&scenario, arguments.lane, mutant, plan, timeline.path())?;
@@ -134,10 +134,10 @@ pub(super) fn failed_variant(
 
 /// Returns the scenario that a plan was generated for. Only the worker parses the rest of the plan.
 pub(super) fn scenario_of(plan: &Path) -> Result<String, XtaskError> {
-    let what = format!("read the plan {}", plan.display());
-    let bytes = std::fs::read(plan).map_err(XtaskError::io(what))?;
-    let problem = |why: String| XtaskError::Usage(format!("{} {why}", plan.display()));
-    let text = decode(bytes).map_err(|why| problem(format!("is not a text file: {why}")))?;
+    let operation = format!("read the plan {}", plan.display());
+    let bytes = std::fs::read(plan).map_err(XtaskError::io(operation))?;
+    let problem = |reason: String| XtaskError::Usage(format!("{} {reason}", plan.display()));
+    let text = decode(bytes).map_err(|reason| problem(format!("is not a text file: {reason}")))?;
     let json: serde_json::Value =
         serde_json::from_str(&text).map_err(|e| problem(format!("is not valid JSON: {e}")))?;
     let name = json.get("scenario").and_then(|name| name.as_str());
@@ -158,7 +158,7 @@ pub(super) fn read_timeline(path: &Path) -> Result<Option<Timeline>, XtaskError>
         return Ok(None);
     }
     let timeline = serde_json::from_slice(&bytes).map_err(|e| XtaskError::Io {
-        what: "parse a timeline".into(),
+        operation: "parse a timeline".into(),
         source: e.into(),
     })?;
     Ok(Some(timeline))

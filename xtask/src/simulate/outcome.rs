@@ -39,11 +39,11 @@ impl RunDirectory {
         let relative =
             Path::new("reports/runs").join(name.replace(|character| !is_plain(character), "-"));
         let path = root.join(&relative);
-        let what = |verb: &str| format!("{verb} {}", path.display());
+        let operation = |verb: &str| format!("{verb} {}", path.display());
         if path.exists() {
-            std::fs::remove_dir_all(&path).map_err(XtaskError::io(what("empty")))?;
+            std::fs::remove_dir_all(&path).map_err(XtaskError::io(operation("empty")))?;
         }
-        std::fs::create_dir_all(&path).map_err(XtaskError::io(what("create")))?;
+        std::fs::create_dir_all(&path).map_err(XtaskError::io(operation("create")))?;
         Ok(RunDirectory {
             root: root.to_path_buf(),
             relative,
@@ -56,8 +56,8 @@ impl RunDirectory {
 
     pub(super) fn write(&self, name: &str, bytes: &[u8]) -> Result<PathBuf, XtaskError> {
         let path = self.path(name);
-        let what = format!("write {}", path.display());
-        std::fs::write(&path, bytes).map_err(XtaskError::io(what))?;
+        let operation = format!("write {}", path.display());
+        std::fs::write(&path, bytes).map_err(XtaskError::io(operation))?;
         Ok(self.relative.join(name))
     }
 
@@ -183,13 +183,13 @@ pub struct Page {
 
 impl Outcome {
     /// Creates an empty outcome.
-    pub(super) fn new(folder: RunDirectory, mutant: Option<String>) -> Self {
+    pub(super) fn new(directory: RunDirectory, mutant: Option<String>) -> Self {
         Outcome {
             passed: false,
             seeds: 0,
             seconds: 0.0,
             mutant,
-            folder,
+            folder: directory,
             failures: Vec::new(),
             determinism: Vec::new(),
             unreached: Vec::new(),
@@ -258,9 +258,9 @@ impl Outcome {
 
     /// Returns the record with the most kinds of faults among the first `of` seeds of a scenario and lane.
     pub(super) fn eventful(&self, target: &Target, of: usize) -> Option<&SeedRecord> {
-        let here = |r: &&SeedRecord| target.holds(&r.scenario, r.lane);
+        let matches_target = |r: &&SeedRecord| target.holds(&r.scenario, r.lane);
         let kinds = |r: &SeedRecord| r.faults.values().filter(|count| **count > 0).count();
-        let first = self.records.iter().filter(here).take(of);
+        let first = self.records.iter().filter(matches_target).take(of);
         first.max_by_key(|r| (kinds(r), std::cmp::Reverse(r.seed)))
     }
 
@@ -271,8 +271,13 @@ impl Outcome {
         target: &Target,
         plan: Option<&Path>,
     ) -> Result<(), XtaskError> {
-        let here = |broken: &&Broken| target.holds(&broken.scenario, broken.lane);
-        let Some(first) = self.failures.iter().filter(here).min_by_key(|b| b.seed) else {
+        let matches_target = |broken: &&Broken| target.holds(&broken.scenario, broken.lane);
+        let Some(first) = self
+            .failures
+            .iter()
+            .filter(matches_target)
+            .min_by_key(|b| b.seed)
+        else {
             return Ok(());
         };
         let (scenario, lane, seed) = (first.scenario.clone(), first.lane, first.seed);
@@ -339,8 +344,8 @@ impl Outcome {
     }
 
     /// Aggregates the results, and writes the records and the summary.
-    pub(super) fn finish(mut self, took: Duration) -> Result<Self, XtaskError> {
-        self.seconds = took.as_secs_f64();
+    pub(super) fn finish(mut self, elapsed: Duration) -> Result<Self, XtaskError> {
+        self.seconds = elapsed.as_secs_f64();
         self.summary = summary::aggregate(&self.records)?;
         let has_full_lane = self.records.iter().any(|record| record.lane == Lane::Full);
         if has_full_lane && !self.inventory.operations.is_empty() {

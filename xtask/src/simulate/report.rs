@@ -42,12 +42,12 @@ pub(super) fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskEr
 /// Writes the data, the main chart and the HTML report, and returns the report's path.
 fn write(root: &Path, comparison: &Comparison) -> Result<PathBuf, XtaskError> {
     let seed = comparison.seed;
-    let folder = RunDirectory::create(root, &format!("{SCENARIO}-report-seed-{seed}"))?;
-    folder.write("comparison.json", crate::json(comparison).as_bytes())?;
-    folder.write("messages.svg", html::messages_svg(comparison).as_bytes())?;
+    let directory = RunDirectory::create(root, &format!("{SCENARIO}-report-seed-{seed}"))?;
+    directory.write("comparison.json", crate::json(comparison).as_bytes())?;
+    directory.write("messages.svg", html::messages_svg(comparison).as_bytes())?;
     let reproduce = format!("cargo xtask simulate {SCENARIO} --report --seed {seed}");
     let page = html::comparison(comparison, &reproduce);
-    folder.write("comparison.html", page.as_bytes())
+    directory.write("comparison.html", page.as_bytes())
 }
 
 #[cfg(test)]
@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn other_scenarios_are_refused_before_anything_is_built() {
+    fn other_scenarios_are_rejected_before_anything_is_built() {
         let root = tempfile::tempdir().unwrap();
         for scenario in [None, Some("raft-kv".to_owned())] {
             let arguments = Arguments {

@@ -30,7 +30,8 @@ pub(super) fn stages(arguments: &Arguments) -> Vec<Stage> {
         return vec![(last, 1.0 / workers)];
     }
     // The smallest worker reports first. The others then compile in parallel.
-    let fast = |names: &[&str]| Build::FastLanes(names.iter().map(|it| it.to_string()).collect());
+    let fast =
+        |names: &[&str]| Build::FastLanes(names.iter().map(|name| name.to_string()).collect());
     let mut stages = vec![
         (fast(&CORE[..1]), fast_share),
         (fast(&CORE[1..]), fast_share),
@@ -56,7 +57,7 @@ mod tests {
     #[test]
     fn a_run_builds_the_smallest_workers_that_have_its_scenarios() {
         let fast =
-            |names: &[&str]| Build::FastLanes(names.iter().map(|it| it.to_string()).collect());
+            |names: &[&str]| Build::FastLanes(names.iter().map(|name| name.to_string()).collect());
         let early = vec![fast(&CORE[..1]), fast(&CORE[1..])];
         let staged = |last| [early.clone(), vec![last]].concat();
         for (line, expected) in [

@@ -120,10 +120,10 @@ impl Report {
         !self.tests.is_empty() && self.broken.is_empty() && self.with(Status::Failed).is_empty()
     }
 
-    fn with(&self, wanted: Status) -> Vec<&String> {
+    fn with(&self, expected: Status) -> Vec<&String> {
         self.tests
             .iter()
-            .filter_map(|(test, status)| (*status == wanted).then_some(test))
+            .filter_map(|(test, status)| (*status == expected).then_some(test))
             .collect()
     }
 

@@ -25,7 +25,7 @@ fn hunt(mutant: Option<&str>) -> Result<Report, XtaskError> {
 #[test]
 fn each_bug_is_hunted_until_its_first_seed() {
     let report = hunt(None).unwrap();
-    let told = report.hunts.iter().map(|hunt| {
+    let summaries = report.hunts.iter().map(|hunt| {
         let found = hunt.found.as_ref();
         let found = found.map_or("-".into(), |f| format!("{} by seed {}", f.property, f.seed));
         let outside = hunt.found_from_outside.as_ref();
@@ -39,7 +39,7 @@ fn each_bug_is_hunted_until_its_first_seed() {
         )
     });
     assert_eq!(
-        told.collect::<Vec<_>>(),
+        summaries.collect::<Vec<_>>(),
         [
             "R1 in 8 seeds: linearizability by seed 7; from outside: seed 27",
             "R2 in 6 seeds: no-panic by seed 5; from outside: seed 5",

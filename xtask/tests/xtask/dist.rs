@@ -38,7 +38,7 @@ impl Drop for Killed {
 
 /// Starts an unpacked engine with the sample configuration, but for places that only root may write to and ports that may
 /// be taken, and has it keep a value.
-fn answers(engine: &Path, configuration: &Path, work: &Path) {
+fn assert_serves(engine: &Path, configuration: &Path, work: &Path) {
     let address = || format!("127.0.0.1:{}", free_ports(1)[0]);
     let (clients, peers) = (address(), address());
     let mut serve = Command::new(engine);
@@ -94,14 +94,14 @@ fn what_is_packed_can_be_unpacked_and_serves() {
         .arg("-xzf")
         .arg(tarball));
     let name = tarball.file_name().unwrap().to_string_lossy().into_owned();
-    let folder = work.path().join(name.trim_end_matches(".tar.gz"));
+    let directory = work.path().join(name.trim_end_matches(".tar.gz"));
     assert_eq!(
-        std::fs::read(folder.join("THIRD-PARTY-NOTICES")).unwrap(),
+        std::fs::read(directory.join("THIRD-PARTY-NOTICES")).unwrap(),
         b"notices"
     );
-    answers(
-        &folder.join("engine"),
-        &folder.join("node.toml"),
+    assert_serves(
+        &directory.join("engine"),
+        &directory.join("node.toml"),
         work.path(),
     );
 
@@ -109,11 +109,11 @@ fn what_is_packed_can_be_unpacked_and_serves() {
         test::skip("the Debian package: dpkg-deb is missing");
         return;
     };
-    let told = run(Command::new("dpkg-deb").arg("--info").arg(package));
-    assert!(told.contains("Depends: adduser, libc6 (>= 2."), "{told}");
+    let info = run(Command::new("dpkg-deb").arg("--info").arg(package));
+    assert!(info.contains("Depends: adduser, libc6 (>= 2."), "{info}");
     assert!(
-        told.contains("postinst") && told.contains("conffiles"),
-        "{told}"
+        info.contains("postinst") && info.contains("conffiles"),
+        "{info}"
     );
     let tree = work.path().join("tree");
     run(Command::new("dpkg-deb")
@@ -130,7 +130,7 @@ fn what_is_packed_can_be_unpacked_and_serves() {
             .contains("ExecStart=/usr/bin/engine serve --config /etc/holdfast/node.toml")
     );
     std::fs::remove_dir_all(work.path().join("data")).unwrap();
-    answers(
+    assert_serves(
         &tree.join("usr/bin/engine"),
         &tree.join("etc/holdfast/node.toml"),
         work.path(),

@@ -32,23 +32,23 @@ const ROOMS: [(&str, &str, &[&str]); 9] = [
 ];
 
 /// A workspace with a room on every floor. The crates of others are empty ones beside it, so that nothing is fetched.
-struct House {
+struct Fixture {
     dir: TempDir,
 }
 
-impl House {
-    fn build() -> House {
-        let house = House {
+impl Fixture {
+    fn build() -> Fixture {
+        let fixture = Fixture {
             dir: tempfile::tempdir().unwrap(),
         };
         let mut workspace = String::from("[workspace]\nresolver = \"3\"\nmembers = [");
-        for (_, folder, _) in ROOMS {
-            workspace += &format!("\"{folder}\", ");
+        for (_, directory, _) in ROOMS {
+            workspace += &format!("\"{directory}\", ");
         }
         workspace +=
             "]\n[workspace.lints.rust]\nunsafe_code = \"deny\"\n[workspace.dependencies]\n";
-        for (name, folder, _) in ROOMS {
-            workspace += &format!("{name} = {{ path = \"{folder}\" }}\n");
+        for (name, directory, _) in ROOMS {
+            workspace += &format!("{name} = {{ path = \"{directory}\" }}\n");
         }
         for disallowed in ["madsim", "polars", "rusqlite", "wrapper"] {
             workspace += &format!("{disallowed} = {{ path = \"../others/{disallowed}\" }}\n");
@@ -57,9 +57,9 @@ impl House {
             } else {
                 &[]
             };
-            house.package(&format!("../others/{disallowed}"), disallowed, dependencies);
+            fixture.package(&format!("../others/{disallowed}"), disallowed, dependencies);
         }
-        house.write("Cargo.toml", &workspace);
+        fixture.write("Cargo.toml", &workspace);
         for file in [
             "ARCHITECTURE.md",
             "Cargo.lock",
@@ -68,17 +68,17 @@ impl House {
             "clippy.toml",
             "fixtures/README.md",
         ] {
-            house.write(file, "");
+            fixture.write(file, "");
         }
-        for (name, folder, below) in ROOMS {
+        for (name, directory, below) in ROOMS {
             let below: Vec<String> = below
                 .iter()
                 .map(|b| format!("{b} = {{ workspace = true }}"))
                 .collect();
             let below: Vec<&str> = below.iter().map(String::as_str).collect();
-            house.package(folder, name, &below);
+            fixture.package(directory, name, &below);
         }
-        house
+        fixture
     }
 
     fn root(&self) -> std::path::PathBuf {
@@ -97,8 +97,8 @@ impl House {
         self.write(file, &(before + text));
     }
 
-    fn package(&self, folder: &str, name: &str, dependencies: &[&str]) {
-        let layer = match folder.split('/').nth(1).unwrap_or(folder) {
+    fn package(&self, directory: &str, name: &str, dependencies: &[&str]) {
+        let layer = match directory.split('/').nth(1).unwrap_or(directory) {
             "protocols" => "protocol",
             "services" => "service",
             other => other,
@@ -110,16 +110,16 @@ impl House {
         for dependency in dependencies {
             manifest += &format!("{dependency}\n");
         }
-        if folder.starts_with("..") {
+        if directory.starts_with("..") {
             manifest = manifest.replace("[lints]\nworkspace = true\n", "[workspace]\n");
         }
-        self.write(&format!("{folder}/Cargo.toml"), &manifest);
-        self.write(&format!("{folder}/src/lib.rs"), "//! A room.\n");
+        self.write(&format!("{directory}/Cargo.toml"), &manifest);
+        self.write(&format!("{directory}/src/lib.rs"), "//! A room.\n");
     }
 
-    fn depend(&self, folder: &str, on: &str) {
+    fn depend(&self, directory: &str, on: &str) {
         self.append(
-            &format!("{folder}/Cargo.toml"),
+            &format!("{directory}/Cargo.toml"),
             &format!("{on} = {{ workspace = true }}\n"),
         );
     }
@@ -140,18 +140,18 @@ impl House {
 
 #[test]
 fn a_house_in_order_has_no_findings() {
-    assert_eq!(House::build().findings(), []);
+    assert_eq!(Fixture::build().findings(), []);
 }
 
 #[test]
 fn a_service_that_opens_a_file_is_found() {
-    let house = House::build();
-    house.append(
+    let fixture = Fixture::build();
+    fixture.append(
         "engine/services/kv/src/lib.rs",
         "\n/// Reads it.\npub fn read() -> Vec<u8> {\n    std::fs::read(\"x\").unwrap()\n}\n",
     );
     assert_eq!(
-        house.finding(),
+        fixture.finding(),
         "engine/services/kv/src/lib.rs:5: [host] `std::fs`; use the `Disk` that `Host::blocking` provides"
     );
 }
@@ -188,12 +188,12 @@ fn what_is_banned_is_found_in_every_way_it_can_be_written() {
             "`tokio::select!`",
         ),
     ] {
-        let house = House::build();
-        house.append(
+        let fixture = Fixture::build();
+        fixture.append(
             "engine/replication/replica/src/lib.rs",
             &format!("{source}\n"),
         );
-        let finding = house.finding();
+        let finding = fixture.finding();
         let expected = format!("engine/replication/replica/src/lib.rs:{line}: [host] {ban}");
         assert!(
             finding.starts_with(&expected),
@@ -204,8 +204,8 @@ fn what_is_banned_is_found_in_every_way_it_can_be_written() {
 
 #[test]
 fn what_only_looks_like_it_is_left_in_peace() {
-    let house = House::build();
-    house.append(
+    let fixture = Fixture::build();
+    fixture.append(
         "sim/src/lib.rs",
         r##"// std::fs::read
 /// `std::thread` is not used.
@@ -217,43 +217,43 @@ mod fs { fn std() {} }
 mod tests { fn f() { std::fs::read("x"); if true {} std::thread::yield_now(); } }
 "##,
     );
-    house.write("sim/tests/disk.rs", "use std::fs;\n");
-    house.write("engine/host/src/tokio_host/disk.rs", "use std::fs;\n");
-    house.write("engine/cli/src/os.rs", "use std::net::SocketAddr;\n");
-    assert_eq!(house.findings(), []);
+    fixture.write("sim/tests/disk.rs", "use std::fs;\n");
+    fixture.write("engine/host/src/tokio_host/disk.rs", "use std::fs;\n");
+    fixture.write("engine/cli/src/os.rs", "use std::net::SocketAddr;\n");
+    assert_eq!(fixture.findings(), []);
 }
 
 #[test]
 fn a_name_makes_no_test_of_a_file() {
     // Declared for tests only, in a file of its own, with a module in it.
-    let house = House::build();
-    house.append("sim/src/lib.rs", "#[cfg(test)]\nmod tests;\nmod disk;\n");
-    house.write("sim/src/tests.rs", "use std::fs;\n");
-    house.write("sim/src/tests/more.rs", "use std::fs;\n");
-    house.write("sim/src/disk.rs", "#[cfg(test)]\nmod tests;\n");
-    house.write("sim/src/disk/tests.rs", "use std::fs;\n");
-    assert_eq!(house.findings(), []);
+    let fixture = Fixture::build();
+    fixture.append("sim/src/lib.rs", "#[cfg(test)]\nmod tests;\nmod disk;\n");
+    fixture.write("sim/src/tests.rs", "use std::fs;\n");
+    fixture.write("sim/src/tests/more.rs", "use std::fs;\n");
+    fixture.write("sim/src/disk.rs", "#[cfg(test)]\nmod tests;\n");
+    fixture.write("sim/src/disk/tests.rs", "use std::fs;\n");
+    assert_eq!(fixture.findings(), []);
     // Of that name, and part of what ships.
     for file in [
         "sim/src/full/tests.rs",
         "sim/src/tests/more.rs",
         "sim/src/benches/run.rs",
     ] {
-        let house = House::build();
-        house.append("sim/src/lib.rs", "mod tests;\nmod benches;\nmod full;\n");
-        house.write(file, "use std::fs;\n");
+        let fixture = Fixture::build();
+        fixture.append("sim/src/lib.rs", "mod tests;\nmod benches;\nmod full;\n");
+        fixture.write(file, "use std::fs;\n");
         let expected = format!("{file}:1: [host] `std::fs`");
-        assert!(house.finding().starts_with(&expected), "{file}");
+        assert!(fixture.finding().starts_with(&expected), "{file}");
     }
 }
 
 #[test]
 fn code_behind_a_test_module_is_looked_at() {
-    let house = House::build();
+    let fixture = Fixture::build();
     let source = "#[cfg(test)]\nmod tests { fn f() { { } } }\nuse std::fs;\n";
-    house.append("sim/src/lib.rs", source);
+    fixture.append("sim/src/lib.rs", source);
     assert!(
-        house
+        fixture
             .finding()
             .starts_with("sim/src/lib.rs:4: [host] `std::fs`")
     );
@@ -261,20 +261,20 @@ fn code_behind_a_test_module_is_looked_at() {
 
 #[test]
 fn an_arrow_that_points_up_is_found() {
-    let house = House::build();
-    house.depend("engine/protocols/raft", "holdfast-host");
+    let fixture = Fixture::build();
+    fixture.depend("engine/protocols/raft", "holdfast-host");
     assert_eq!(
-        house.finding(),
+        fixture.finding(),
         "engine/protocols/raft/Cargo.toml:10: [floors] holdfast-raft depends on holdfast-host, which is not in a lower \
          layer; it may depend on the layers [common]"
     );
-    let house = House::build();
-    house.append("engine/storage/log/Cargo.toml", "[dev-dependencies]\n");
-    house.append(
+    let fixture = Fixture::build();
+    fixture.append("engine/storage/log/Cargo.toml", "[dev-dependencies]\n");
+    fixture.append(
         "reports/Cargo.toml",
         "holdfast-host = { workspace = true }\n",
     );
-    let finding = house.finding();
+    let finding = fixture.finding();
     assert!(
         finding.contains("holdfast-reports depends on holdfast-host"),
         "{finding}"
@@ -287,13 +287,13 @@ fn an_arrow_that_points_up_is_found() {
 
 #[test]
 fn an_arrow_that_only_tests_need_is_found_too() {
-    let house = House::build();
-    house.append(
+    let fixture = Fixture::build();
+    fixture.append(
         "engine/host/Cargo.toml",
         "[dev-dependencies]\nholdfast-raft = { workspace = true }\n",
     );
     assert!(
-        house
+        fixture
             .finding()
             .contains("holdfast-host depends on holdfast-raft")
     );
@@ -301,12 +301,12 @@ fn an_arrow_that_only_tests_need_is_found_too() {
 
 #[test]
 fn a_simulator_in_the_engine_is_found() {
-    let house = House::build();
-    house.depend("engine/services/kv", "madsim");
-    let findings = house.findings();
-    let places: Vec<&Path> = findings.iter().map(|f| f.file.as_path()).collect();
+    let fixture = Fixture::build();
+    fixture.depend("engine/services/kv", "madsim");
+    let findings = fixture.findings();
+    let paths: Vec<&Path> = findings.iter().map(|f| f.file.as_path()).collect();
     assert_eq!(
-        places,
+        paths,
         [Path::new("engine/services/kv/Cargo.toml")],
         "{findings:#?}"
     );
@@ -318,9 +318,9 @@ fn a_simulator_in_the_engine_is_found() {
 
 #[test]
 fn a_simulator_that_comes_along_with_another_crate_is_found() {
-    let house = House::build();
-    house.depend("engine/host", "wrapper");
-    let finding = house.finding();
+    let fixture = Fixture::build();
+    fixture.depend("engine/host", "wrapper");
+    let finding = fixture.finding();
     assert!(
         finding.contains(
             "holdfast-host has madsim in its dependency tree: holdfast-host -> wrapper -> madsim"
@@ -335,17 +335,17 @@ fn a_simulator_that_comes_along_with_another_crate_is_found() {
 
 #[test]
 fn a_service_that_could_make_up_statements_is_found() {
-    let house = House::build();
-    house.depend("engine/services/kv", "rusqlite");
-    let finding = house.finding();
+    let fixture = Fixture::build();
+    fixture.depend("engine/services/kv", "rusqlite");
+    let finding = fixture.finding();
     assert!(finding.contains("a dependency on rusqlite"), "{finding}");
     for code in [
         "fn f(s: String) -> &'static str { s.leak() }",
         "fn f(s: Box<str>) -> &'static str { Box::leak(s) }",
     ] {
-        let house = House::build();
-        house.append("engine/services/kv/src/lib.rs", &format!("{code}\n"));
-        let finding = house.finding();
+        let fixture = Fixture::build();
+        fixture.append("engine/services/kv/src/lib.rs", &format!("{code}\n"));
+        let finding = fixture.finding();
         assert!(
             finding.contains("`leak`; SQL statements must be static"),
             "{finding}"
@@ -355,10 +355,10 @@ fn a_service_that_could_make_up_statements_is_found() {
 
 #[test]
 fn polars_in_the_worker_is_found() {
-    let house = House::build();
-    house.depend("scenarios", "polars");
+    let fixture = Fixture::build();
+    fixture.depend("scenarios", "polars");
     assert!(
-        house
+        fixture
             .finding()
             .contains("holdfast-scenarios has polars in its dependency tree")
     );
@@ -366,14 +366,14 @@ fn polars_in_the_worker_is_found() {
 
 #[test]
 fn a_room_that_nobody_drew_is_found() {
-    let house = House::build();
-    house.package("engine/attic", "holdfast-attic", &[]);
-    let manifest = fs::read_to_string(house.root().join("Cargo.toml")).unwrap();
-    house.write(
+    let fixture = Fixture::build();
+    fixture.package("engine/attic", "holdfast-attic", &[]);
+    let manifest = fs::read_to_string(fixture.root().join("Cargo.toml")).unwrap();
+    fixture.write(
         "Cargo.toml",
         &manifest.replace("members = [", "members = [\"engine/attic\", "),
     );
-    let finding = house.finding();
+    let finding = fixture.finding();
     assert!(
         finding.contains("holdfast-attic declares no known layer"),
         "{finding}"
@@ -381,39 +381,39 @@ fn a_room_that_nobody_drew_is_found() {
 }
 
 #[test]
-fn conventions_are_kept() {
-    let house = House::build();
-    house.write("notes.txt", "");
+fn conventions_are_enforced() {
+    let fixture = Fixture::build();
+    fixture.write("notes.txt", "");
     assert!(
-        house
+        fixture
             .finding()
             .starts_with("notes.txt:1: [top-level] unexpected top-level entry")
     );
 
-    let house = House::build();
-    fs::remove_file(house.root().join("LICENSE")).unwrap();
+    let fixture = Fixture::build();
+    fs::remove_file(fixture.root().join("LICENSE")).unwrap();
     assert!(
-        house
+        fixture
             .finding()
             .starts_with("LICENSE:1: [top-level] missing top-level entry")
     );
 
-    let house = House::build();
-    house.write("sim/src/long.rs", &"//\n".repeat(800));
-    assert_eq!(house.findings(), []);
-    house.write("sim/src/long.rs", &"//\n".repeat(801));
+    let fixture = Fixture::build();
+    fixture.write("sim/src/long.rs", &"//\n".repeat(800));
+    assert_eq!(fixture.findings(), []);
+    fixture.write("sim/src/long.rs", &"//\n".repeat(801));
     assert!(
-        house
+        fixture
             .finding()
             .starts_with("sim/src/long.rs:801: [file-length] 801 lines")
     );
 
-    let house = House::build();
-    house.append(
+    let fixture = Fixture::build();
+    fixture.append(
         "sim/Cargo.toml",
         "[dev-dependencies]\nwrapper = { path = \"../../others/wrapper\" }\n",
     );
-    assert!(house.finding().starts_with(
+    assert!(fixture.finding().starts_with(
         "sim/Cargo.toml:13: [manifest] the version of wrapper is not inherited from the workspace"
     ));
 }
@@ -421,7 +421,7 @@ fn conventions_are_kept() {
 #[test]
 fn this_house_keeps_its_floors_and_its_source_asks_the_host() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
-    let mut found = xtask::lint::floors::check(root).unwrap();
+    let mut found = xtask::lint::layers::check(root).unwrap();
     found.extend(xtask::lint::source::check(root).unwrap());
     let lines: Vec<String> = found.iter().map(Finding::to_string).collect();
     assert!(lines.is_empty(), "{lines:#?}");
@@ -429,72 +429,72 @@ fn this_house_keeps_its_floors_and_its_source_asks_the_host() {
 
 #[test]
 fn tests_that_never_run_are_found() {
-    let house = House::build();
-    house.write("sim/src/plan/draw.rs", "\n#[test]\nfn draws() {}\n");
+    let fixture = Fixture::build();
+    fixture.write("sim/src/plan/draw.rs", "\n#[test]\nfn draws() {}\n");
     let never = "sim/src/plan/draw.rs:2: [tests] this test never runs";
-    assert!(house.finding().starts_with(never));
+    assert!(fixture.finding().starts_with(never));
 
-    house.write("sim/src/plan.rs", "pub(crate) mod draw;\n");
-    house.append("sim/src/lib.rs", "mod plan;\n");
-    assert_eq!(house.findings(), []);
+    fixture.write("sim/src/plan.rs", "pub(crate) mod draw;\n");
+    fixture.append("sim/src/lib.rs", "mod plan;\n");
+    assert_eq!(fixture.findings(), []);
 
-    house.append("sim/Cargo.toml", "[lib]\ntest = false\n");
-    assert!(house.finding().starts_with(never));
+    fixture.append("sim/Cargo.toml", "[lib]\ntest = false\n");
+    assert!(fixture.finding().starts_with(never));
 }
 
 #[test]
 fn doc_examples_that_never_run_are_found() {
-    let house = House::build();
-    house.append("sim/Cargo.toml", "[lib]\ndoctest = false\n");
-    house.append("sim/src/lib.rs", "//! ```text\n//! a\n//! ```\n");
-    assert_eq!(house.findings(), []);
+    let fixture = Fixture::build();
+    fixture.append("sim/Cargo.toml", "[lib]\ndoctest = false\n");
+    fixture.append("sim/src/lib.rs", "//! ```text\n//! a\n//! ```\n");
+    assert_eq!(fixture.findings(), []);
 
-    house.append("sim/src/lib.rs", "//! ```\n//! run();\n//! ```\n");
-    assert!(house.finding().contains("its doc examples never run"));
+    fixture.append("sim/src/lib.rs", "//! ```\n//! run();\n//! ```\n");
+    assert!(fixture.finding().contains("its doc examples never run"));
 }
 
 #[test]
 fn a_second_integration_test_binary_is_found() {
-    let house = House::build();
-    house.write("sim/tests/first.rs", "");
-    house.write("sim/tests/second/main.rs", "");
-    assert!(house.finding().contains("more than one integration test"));
+    let fixture = Fixture::build();
+    fixture.write("sim/tests/first.rs", "");
+    fixture.write("sim/tests/second/main.rs", "");
+    assert!(fixture.finding().contains("more than one integration test"));
 }
 
 #[test]
 fn a_feature_that_only_some_builds_enable_is_found() {
-    let house = House::build();
+    let fixture = Fixture::build();
     let plain = "polars = { workspace = true }";
     let lazy = "polars = { workspace = true, features = [\"lazy\"] }";
-    let workspace = fs::read_to_string(house.root().join("Cargo.toml")).unwrap();
-    house.write(
+    let workspace = fs::read_to_string(fixture.root().join("Cargo.toml")).unwrap();
+    fixture.write(
         "Cargo.toml",
         &workspace.replace("members = [", "members = [\"xtask/features\", "),
     );
-    house.append("../others/polars/Cargo.toml", "[features]\nlazy = []\n");
-    house.append(
+    fixture.append("../others/polars/Cargo.toml", "[features]\nlazy = []\n");
+    fixture.append(
         "reports/Cargo.toml",
         &format!("[dev-dependencies]\n{lazy}\n"),
     );
 
-    house.package("xtask/features", "holdfast-features", &[plain]);
-    assert!(house.finding().contains("[features] polars v0.1.0"));
-    house.package("xtask/features", "holdfast-features", &[lazy]);
-    assert_eq!(house.findings(), []);
+    fixture.package("xtask/features", "holdfast-features", &[plain]);
+    assert!(fixture.finding().contains("[features] polars v0.1.0"));
+    fixture.package("xtask/features", "holdfast-features", &[lazy]);
+    assert_eq!(fixture.findings(), []);
 }
 
 #[test]
 fn notices_cover_exactly_the_linked_crates() {
-    let house = House::build();
-    let notices = || xtask::dist::notices(&house.root(), "holdfast-scenarios");
+    let fixture = Fixture::build();
+    let notices = || xtask::dist::notices(&fixture.root(), "holdfast-scenarios");
     assert_eq!(
         notices().unwrap_err().to_string(),
         "madsim v0.1.0 has no licence"
     );
 
-    house.write("../others/madsim/LICENSE-MIT", "its own terms");
-    house.write("../others/madsim/vendor/COPYING", "bundled terms");
-    house.write("../others/polars/LICENSE", "polars is not linked");
+    fixture.write("../others/madsim/LICENSE-MIT", "its own terms");
+    fixture.write("../others/madsim/vendor/COPYING", "bundled terms");
+    fixture.write("../others/polars/LICENSE", "polars is not linked");
     let text = notices().unwrap();
     assert!(text.contains("madsim v0.1.0\n\nits own terms\n"), "{text}");
     assert!(text.contains("madsim v0.1.0\n\nbundled terms\n"), "{text}");

@@ -39,16 +39,16 @@ fn merged_shards_equal_the_whole_run() {
             lane: None,
             ..arguments(scenario, Lane::Fast)
         };
-        let whole = run_with(&worker(), root, &arguments).unwrap();
+        let unsharded = run_with(&worker(), root, &arguments).unwrap();
         // The full lane has four seeds, so one shard is empty there.
         let merged = merge(root, &shards(machines.path(), &arguments, 5)).unwrap();
 
         assert_eq!(merged.passed, scenario == "good");
-        assert_eq!(merged.failures, whole.failures);
-        assert_eq!(merged.unreached, whole.unreached);
+        assert_eq!(merged.failures, unsharded.failures);
+        assert_eq!(merged.unreached, unsharded.unreached);
         assert_eq!(
             read(root, &merged, "records.jsonl"),
-            read(root, &whole, "records.jsonl")
+            read(root, &unsharded, "records.jsonl")
         );
         assert_eq!(merged.pages.len(), 9);
         for page in &merged.pages {

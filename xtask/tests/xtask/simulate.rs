@@ -45,8 +45,8 @@ impl Run {
     }
 
     fn file(&self, name: &str) -> PathBuf {
-        let folder = self.outcome().folder.relative();
-        self.dir.path().join(folder).join(name)
+        let directory = self.outcome().folder.relative();
+        self.dir.path().join(directory).join(name)
     }
 
     fn records(&self) -> Vec<SeedRecord> {
@@ -352,7 +352,7 @@ fn samples_are_spread_and_bounded() {
 }
 
 #[test]
-fn a_varied_plan_that_fails_is_kept_and_fails_the_run() {
+fn a_varied_plan_that_fails_is_saved_and_fails_the_run() {
     let run = Run::of(Arguments {
         minutes: Some(1.0),
         seeds: Some(4),

@@ -48,15 +48,15 @@ async fn activate<M: Merge>(journal: &Journal) {
     support.send_replace(Support::Active);
 }
 
-async fn await_support(journal: &Journal, is_wanted: fn(Support) -> bool) -> Support {
+async fn await_support(journal: &Journal, predicate: fn(Support) -> bool) -> Support {
     let mut support = journal.0.support.subscribe();
-    let found = support.wait_for(|support| is_wanted(*support)).await;
+    let found = support.wait_for(|support| predicate(*support)).await;
     *found.expect("the sender is in the journal")
 }
 
 async fn commit<M: Merge>(journal: &Journal) {
     let host = &journal.0.backend.host;
-    let mut standing = journal.0.backend.tables.standing();
+    let mut status = journal.0.backend.tables.standing();
     loop {
         journal
             .wait_for(|progress| progress.committed < progress.last)
@@ -65,8 +65,8 @@ async fn commit<M: Merge>(journal: &Journal) {
             matches!(support, Support::Missing | Support::Active)
         })
         .await;
-        if standing
-            .wait_for(|standing| standing.leader.is_some())
+        if status
+            .wait_for(|status| status.leader.is_some())
             .await
             .is_err()
         {
@@ -146,7 +146,7 @@ async fn propose<M: Merge>(
         );
         let proposed = backend.tables.propose::<Merger<M>>(None, &batch).await;
         let merged = proposed
-            .map_err(|error| backend.not_carried_out(error))?
+            .map_err(|error| backend.not_applied(error))?
             .outcome;
         let merged = merged.expect("a merge is never rejected");
         journal.change(|queue| {

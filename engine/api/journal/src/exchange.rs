@@ -70,13 +70,13 @@ impl Journal {
     fn send(&self, peer: Option<u64>, message: Message) {
         let envelope = Envelope {
             topic: self.topic(),
-            from: self.standing().id,
+            from: self.role_status().id,
             message,
         };
         let bytes = encode(&envelope).into();
         match peer {
             Some(peer) => self.0.gossip.send_to(peer, &bytes),
-            None => self.0.gossip.tell(&bytes),
+            None => self.0.gossip.broadcast(&bytes),
         }
     }
 
@@ -92,7 +92,7 @@ impl Journal {
             reply_to: 0,
             merged: 0,
             held: actors
-                .map(|actor| (actor, queue.held_up_to(actor, stored)))
+                .map(|actor| (actor, queue.last_sequence_up_to(actor, stored)))
                 .collect(),
         }
     }
@@ -155,9 +155,9 @@ impl Journal {
         let Ok(merged) = self.refresh(actors.clone()).await else {
             return;
         };
-        partials.retain(|actor, (sequence, _)| *sequence > self.queue().held(*actor));
+        partials.retain(|actor, (sequence, _)| *sequence > self.queue().last_sequence(*actor));
         for (actor, sequence) in &status.held {
-            if self.queue().held(*actor) < *sequence {
+            if self.queue().last_sequence(*actor) < *sequence {
                 self.pull(peer, *actor, partials);
             }
         }
@@ -178,7 +178,7 @@ impl Journal {
     }
 
     fn pull(&self, peer: u64, actor: u64, partials: &Partials) {
-        let after = self.queue().held(actor);
+        let after = self.queue().last_sequence(actor);
         let partial = partials
             .get(&actor)
             .map_or((0, 0), |(sequence, bytes)| (*sequence, bytes.len()));
@@ -221,9 +221,9 @@ impl Journal {
         partials: &mut Partials,
     ) -> Option<u64> {
         let actor = fragments.first()?.part.actor;
-        let held = self.queue().held(actor);
+        let last_sequence = self.queue().last_sequence(actor);
         let total = fragments.iter().map(|fragment| fragment.total).sum();
-        if held != after || self.admit(total).is_err() {
+        if last_sequence != after || self.admit(total).is_err() {
             return None;
         }
 
@@ -305,7 +305,7 @@ impl Journal {
                     && status
                         .held
                         .iter()
-                        .all(|(actor, last)| queue.held(*actor) >= *last)
+                        .all(|(actor, last)| queue.last_sequence(*actor) >= *last)
             };
             first_responses.values().filter(is_covered).count() + 1 >= nodes
         });

@@ -159,7 +159,7 @@ impl Journal {
         let actor = self.0.actor;
         self.activate();
         self.change(|queue| {
-            let sequence = queue.held(actor) + 1;
+            let sequence = queue.last_sequence(actor) + 1;
             let entry = Entry::new(actor, sequence, key.to_owned(), payload);
             self.check_room(queue, entry.payload.len())?;
             queue.push(entry);
@@ -254,10 +254,10 @@ impl Journal {
 
     /// Returns whether this node knows a leader.
     pub fn has_leader(&self) -> bool {
-        self.standing().leader.is_some()
+        self.role_status().leader.is_some()
     }
 
-    pub(crate) fn standing(&self) -> Standing {
+    pub(crate) fn role_status(&self) -> Standing {
         *self.0.backend.tables.standing().borrow()
     }
 

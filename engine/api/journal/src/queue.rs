@@ -33,7 +33,7 @@ impl Pending {
     }
 }
 
-/// Invariant: each write of an actor up to [`held`](Queue::held) is either in the queue or committed.
+/// Invariant: each write of an actor up to [`last_sequence`](Queue::last_sequence) is either in the queue or committed.
 #[derive(Default)]
 pub(crate) struct Queue {
     entries: BTreeMap<u64, Pending>,
@@ -49,7 +49,7 @@ pub(crate) struct Queue {
 impl Queue {
     /// Adds an entry, unless it is held already. All earlier writes of its actor must be held or committed.
     pub fn push(&mut self, entry: Entry) {
-        if entry.sequence <= self.held(entry.actor) {
+        if entry.sequence <= self.last_sequence(entry.actor) {
             return;
         }
 
@@ -95,12 +95,12 @@ impl Queue {
     }
 
     /// Returns the sequence number of the actor's last write that is in the queue or known to be committed.
-    pub fn held(&self, actor: u64) -> u64 {
-        self.held_up_to(actor, u64::MAX)
+    pub fn last_sequence(&self, actor: u64) -> u64 {
+        self.last_sequence_up_to(actor, u64::MAX)
     }
 
-    /// Like [`held`](Queue::held), without the entries after `position`.
-    pub fn held_up_to(&self, actor: u64, position: u64) -> u64 {
+    /// Like [`last_sequence`](Queue::last_sequence), without the entries after `position`.
+    pub fn last_sequence_up_to(&self, actor: u64, position: u64) -> u64 {
         let last = self
             .of_actor(actor, 0)
             .rfind(|pending| pending.position <= position);
@@ -180,12 +180,16 @@ mod tests {
         let mut queue = queue(&[(7, 1), (u64::MAX, 1), (7, 1), (7, 2)]);
         assert_eq!(Vec::from_iter(queue.actors()), [7, u64::MAX]);
         assert_eq!(
-            (queue.len(), queue.held(7), queue.held_up_to(7, 2)),
+            (
+                queue.len(),
+                queue.last_sequence(7),
+                queue.last_sequence_up_to(7, 2)
+            ),
             (3, 2, 1)
         );
 
         queue.commit(7, 5);
-        assert_eq!((queue.committed_position(), queue.held(7)), (1, 5));
+        assert_eq!((queue.committed_position(), queue.last_sequence(7)), (1, 5));
         queue.commit(u64::MAX, 1);
         assert_eq!((queue.committed_position(), queue.bytes()), (3, 0));
         assert_eq!(queue.of_key("key", 0).count(), 0);

@@ -66,7 +66,7 @@ impl Journal {
     /// Returns the number of nodes in a quorum.
     pub fn count(&self, quorum: Quorum) -> usize {
         let members = match self.members() {
-            _ if self.standing().is_alone => 1,
+            _ if self.role_status().is_alone => 1,
             0 => DEFAULT_MEMBERS,
             members => members,
         };

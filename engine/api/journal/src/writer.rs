@@ -60,11 +60,11 @@ impl Journal {
                 continue;
             }
 
-            let has_news =
+            let has_new_entries =
                 self.wait_for(|progress| progress.last > written.max(progress.committed));
             if !has_records {
-                has_news.await;
-            } else if host.timeout(IDLE_TIMEOUT, has_news).await.is_err() {
+                has_new_entries.await;
+            } else if host.timeout(IDLE_TIMEOUT, has_new_entries).await.is_err() {
                 has_records = self.queue().len() > 0;
                 result = self
                     .with_store(if has_records {

@@ -9,7 +9,7 @@ const SCHEMES: [&str; 2] = ["s3://", "s3a://"];
 pub fn is_url(path: &Path) -> bool {
     let text = path.to_str().unwrap_or("");
     let is_scheme =
-        |name: &str| name.len() > 1 && name.bytes().all(|it| it.is_ascii_alphanumeric());
+        |name: &str| name.len() > 1 && name.bytes().all(|byte| byte.is_ascii_alphanumeric());
     let scheme = text.split_once("://");
     text.starts_with("s3:/") || scheme.is_some_and(|(scheme, _)| is_scheme(scheme))
 }

@@ -119,7 +119,7 @@ impl Cache {
             .cached_at
             .get_mut(&cached_at)
             .expect("every entry is indexed by time");
-        ids.retain(|one| *one != id);
+        ids.retain(|other| *other != id);
         if ids.is_empty() {
             self.cached_at.remove(&cached_at);
         }
@@ -157,14 +157,14 @@ mod tests {
     /// A store that counts how often it is asked, and that can be told to know nothing or to fail.
     #[derive(Default)]
     struct Counted {
-        asked: AtomicUsize,
+        lookups: AtomicUsize,
         keys: Mutex<BTreeMap<KeyId, Arc<StoredKey>>>,
         is_down: Mutex<bool>,
     }
 
     impl KeyStore for Arc<Counted> {
         fn find(&self, id: KeyId) -> BoxFuture<'_, Result<Option<Arc<StoredKey>>, StoreError>> {
-            self.asked.fetch_add(1, Ordering::Relaxed);
+            self.lookups.fetch_add(1, Ordering::Relaxed);
             let found = match *self.is_down.lock().expect("unpoisoned") {
                 true => Err(StoreError("down".into())),
                 false => Ok(self.keys.lock().expect("unpoisoned").get(&id).cloned()),
@@ -200,11 +200,11 @@ mod tests {
     }
 
     #[test]
-    fn answers_are_remembered_for_a_while_and_no_longer() {
+    fn lookups_are_cached_for_a_while_and_no_longer() {
         let ttl = Duration::from_millis(50);
         check(ttl, 10, async |host, cached| {
             let (id, key) = stored(host);
-            let lookups = || cached.store.asked.load(Ordering::Relaxed);
+            let lookups = || cached.store.lookups.load(Ordering::Relaxed);
             assert_eq!(cached.find(id).await, Ok(None));
             cached
                 .store
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_forgotten_is_asked_for_again() {
+    fn what_is_forgotten_is_looked_up_again() {
         check(Duration::from_secs(600), 10, async |host, cached| {
             let (id, key) = stored(host);
             let keys = || cached.store.keys.lock().expect("unpoisoned");

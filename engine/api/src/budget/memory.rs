@@ -113,12 +113,12 @@ impl Pool {
         let total: u64 = services.values().map(|share| share.bytes).sum();
         let share = services.entry(service).or_default();
         let left_by_others = self.bytes.saturating_sub(total - share.bytes);
-        let wanted = (share.bytes - from).saturating_add(to);
-        if to > from && wanted > left_by_others / 2 {
+        let requested = (share.bytes - from).saturating_add(to);
+        if to > from && requested > left_by_others / 2 {
             return false;
         }
 
-        share.bytes = wanted;
+        share.bytes = requested;
         if to < from {
             self.released.notify_waiters();
         }
@@ -250,11 +250,11 @@ impl Reservation {
         if own.try_resize(bytes) {
             return;
         }
-        if let Source::Pool(held) = &mut *own.source() {
+        if let Source::Pool(reserved) = &mut *own.source() {
             let mut services = own.pool.services();
             let share = services.entry(own.service).or_default();
-            share.bytes = share.bytes - *held + bytes;
-            *held = bytes;
+            share.bytes = share.bytes - *reserved + bytes;
+            *reserved = bytes;
         }
         own.bytes.store(bytes, Relaxed);
     }
@@ -320,13 +320,13 @@ impl Reserved {
     fn try_resize(&self, bytes: u64) -> bool {
         let is_counted = bytes > UNCOUNTED_BYTES.min(self.pool.bytes / 256);
         let counted = if is_counted { bytes } else { 0 };
-        if let Source::Pool(held) = &mut *self.source()
-            && *held != counted
+        if let Source::Pool(reserved) = &mut *self.source()
+            && *reserved != counted
         {
-            if !self.pool.resize(self.service, *held, counted) {
+            if !self.pool.resize(self.service, *reserved, counted) {
                 return false;
             }
-            *held = counted;
+            *reserved = counted;
         }
         self.bytes.store(bytes, Relaxed);
         true
@@ -422,19 +422,19 @@ mod tests {
     #[tokio::test]
     async fn a_service_cannot_take_the_memory_of_another() {
         let host = host(Duration::ZERO);
-        let mut held = Vec::new();
+        let mut reservations = Vec::new();
         while let Ok(reservation) = reserve(&host, "search", 100).await {
-            held.push(reservation);
+            reservations.push(reservation);
         }
-        assert_eq!(held.len(), 6, "half of the pool, and the overdraft");
+        assert_eq!(reservations.len(), 6, "half of the pool, and the overdraft");
 
-        held.push(reserve(&host, "kv", 250).await.unwrap());
+        reservations.push(reserve(&host, "kv", 250).await.unwrap());
         let error = |kib| reserve(&host, "kv", kib).map(Result::err);
         assert_eq!(error(100).await, Some(ProblemKind::Overloaded));
         assert_eq!(error(2001).await, Some(ProblemKind::TooLarge));
         assert_eq!(error(1).await, None);
 
-        held.clear();
+        reservations.clear();
         assert_eq!(Budgets::of(&host).memory.reserved(), 0);
         assert_eq!(error(2000).await, None);
     }
@@ -442,13 +442,13 @@ mod tests {
     #[tokio::test]
     async fn requests_that_grow_together_all_finish() {
         let host = host(Duration::from_secs(600));
-        let mut held = Vec::new();
+        let mut reservations = Vec::new();
         for _ in 0..5 {
-            held.push(reserve(&host, "search", 100).await.unwrap());
+            reservations.push(reserve(&host, "search", 100).await.unwrap());
         }
 
         let grow = async |reservation: Reservation| reservation.grow(&host, 900 * KIB).await;
-        let grown = futures_util::future::join_all(held.into_iter().map(grow)).await;
+        let grown = futures_util::future::join_all(reservations.into_iter().map(grow)).await;
         assert!(grown.iter().all(Result::is_ok));
     }
 

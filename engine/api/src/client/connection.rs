@@ -31,7 +31,7 @@ pub(super) enum Failed {
 }
 
 /// A complete response.
-pub struct Answer {
+pub struct RawResponse {
     /// The HTTP status.
     pub status: StatusCode,
     /// The body.
@@ -79,7 +79,7 @@ impl Connections {
         endpoint: &'a str,
         call: &'a Call,
         ticket: Option<Ticket>,
-    ) -> BoxFuture<'a, Result<Answer, Failed>> {
+    ) -> BoxFuture<'a, Result<RawResponse, Failed>> {
         Box::pin(async move {
             let deadline = self.host.now().saturating_add(self.attempt_timeout);
             let Opened {
@@ -95,7 +95,7 @@ impl Connections {
             if matches!(ready, Ok(Ok(()))) {
                 self.keep(endpoint, sender);
             }
-            Ok(Answer { status, body })
+            Ok(RawResponse { status, body })
         })
     }
 
@@ -234,8 +234,10 @@ impl Connections {
         let now = self.host.now();
         let mut idle = self.idle.lock().expect("lock poisoned");
         let pool = idle.get_mut(endpoint)?;
-        pool.retain(|one| !one.sender.is_closed() && now.since(one.since) < IDLE_TIMEOUT);
-        pool.pop().map(|one| one.sender)
+        pool.retain(|connection| {
+            !connection.sender.is_closed() && now.since(connection.since) < IDLE_TIMEOUT
+        });
+        pool.pop().map(|connection| connection.sender)
     }
 
     fn keep(&self, endpoint: &str, sender: Sender) {

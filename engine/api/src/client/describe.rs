@@ -1,11 +1,15 @@
 //! Formats a request and its result in one line, for the simulator's failure reports.
 
-use super::{Answer, Call, Content, connection::Failed};
+use super::{Call, Content, RawResponse, connection::Failed};
 
 /// The maximum number of characters shown of a body.
 const MAX_CHARACTERS: usize = 160;
 
-pub(super) fn describe(endpoint: &str, call: &Call, result: &Result<Answer, Failed>) -> String {
+pub(super) fn describe(
+    endpoint: &str,
+    call: &Call,
+    result: &Result<RawResponse, Failed>,
+) -> String {
     let body = match &call.body {
         Content::Bytes(bytes) => excerpt(bytes),
         Content::File(file) => format!(" {}", file.path.display()),
@@ -44,7 +48,7 @@ mod tests {
     fn a_call_is_one_short_line() {
         let mut call = Call::new(Method::PUT, "/v1/kv/a", Effect::Command);
         call.body = Content::Bytes("one\n  two".into());
-        let response = Answer {
+        let response = RawResponse {
             status: StatusCode::OK,
             body: "é".repeat(500).into(),
         };

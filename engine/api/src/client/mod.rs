@@ -7,7 +7,8 @@ mod describe;
 mod retries;
 mod typed;
 
-pub use connection::{Answer, Opened, check_endpoint};
+pub use crate::compat::client_aliases::*;
+pub use connection::{Opened, RawResponse, check_endpoint};
 pub use content::{Content, FileContent};
 pub use retries::Retries;
 
@@ -301,7 +302,7 @@ impl Client {
         let body = read_body(&shared.host, body, shared.config.attempt_timeout)
             .await
             .unwrap_or_default();
-        Err(response_error(&Answer { status, body }))
+        Err(response_error(&RawResponse { status, body }))
     }
 
     /// Returns the configured endpoints.
@@ -335,7 +336,7 @@ impl Client {
     ///
     /// The ticket is removed before sending and put back, incremented, once the outcome is known. Dropping the future
     /// in between abandons the session: its sequence number may have been used and must not identify another command.
-    fn in_session<'a>(&'a self, call: &'a Call) -> BoxFuture<'a, Result<Answer, ClientError>> {
+    fn in_session<'a>(&'a self, call: &'a Call) -> BoxFuture<'a, Result<RawResponse, ClientError>> {
         Box::pin(async move {
             let mut session = self.shared.session.lock().await;
             let mut ticket = match session.next.take() {
@@ -360,7 +361,7 @@ impl Client {
     }
 
     /// Sends a request with retries, outside the session.
-    pub fn send<'a>(&'a self, call: &'a Call) -> BoxFuture<'a, Result<Answer, ClientError>> {
+    pub fn send<'a>(&'a self, call: &'a Call) -> BoxFuture<'a, Result<RawResponse, ClientError>> {
         self.with_retries(call, None)
     }
 
@@ -368,7 +369,7 @@ impl Client {
         &'a self,
         call: &'a Call,
         ticket: Option<Ticket>,
-    ) -> BoxFuture<'a, Result<Answer, ClientError>> {
+    ) -> BoxFuture<'a, Result<RawResponse, ClientError>> {
         Box::pin(async move {
             check_target(call)?;
             let shared = &self.shared;
@@ -446,7 +447,7 @@ impl Client {
         endpoint: &'a str,
         call: &'a Call,
         ticket: Option<Ticket>,
-    ) -> BoxFuture<'a, Result<Answer, ClientError>> {
+    ) -> BoxFuture<'a, Result<RawResponse, ClientError>> {
         Box::pin(async move {
             let (host, connections) = (&self.shared.host, &self.shared.connections);
             let probe = host.probe().map(|probe| (probe, host.now()));
@@ -514,7 +515,7 @@ fn is_transient(kind: ProblemKind) -> bool {
     )
 }
 
-fn response_error(response: &Answer) -> ClientError {
+fn response_error(response: &RawResponse) -> ClientError {
     let problem = serde_json::from_slice(&response.body)
         .ok()
         .and_then(Problem::from_document)
@@ -541,7 +542,7 @@ fn response_error(response: &Answer) -> ClientError {
 }
 
 /// Parses an error in Elasticsearch's format.
-fn elasticsearch_problem(response: &Answer) -> Option<Problem> {
+fn elasticsearch_problem(response: &RawResponse) -> Option<Problem> {
     let body: serde_json::Value = serde_json::from_slice(&response.body).ok()?;
     let kind = match response.status.as_u16() {
         429 => ProblemKind::Overloaded,
@@ -555,7 +556,7 @@ fn elasticsearch_problem(response: &Answer) -> Option<Problem> {
 ///
 /// # Errors
 /// [`ClientError::Unknown`] when the body is not a `T`.
-pub fn decode<T: DeserializeOwned>(response: &Answer) -> Result<T, ClientError> {
+pub fn decode<T: DeserializeOwned>(response: &RawResponse) -> Result<T, ClientError> {
     // A 204 response has no body.
     let body = match response.body.is_empty() {
         true => &b"null"[..],

@@ -1,6 +1,6 @@
 //! Client support for typed operations.
 
-use super::{Answer, Call, Client, ClientError, Effect, decode};
+use super::{Call, Client, ClientError, Effect, RawResponse, decode};
 use crate::{
     Typed,
     idempotency::IDEMPOTENCY_KEY_HEADER,
@@ -47,7 +47,7 @@ impl Client {
     }
 
     /// Sends a command with its own `Idempotency-Key`, so it is applied at most once.
-    pub async fn once(&self, mut call: Call) -> Result<Answer, ClientError> {
+    pub async fn once(&self, mut call: Call) -> Result<RawResponse, ClientError> {
         let key = {
             let mut rng = self.shared.rng.lock().expect("lock poisoned");
             u128::from(rng.next_u64()) << 64 | u128::from(rng.next_u64())

@@ -89,9 +89,9 @@ impl PartialMessage {
             if self.bytes >= PREFIX_BYTES {
                 let [_, length @ ..] = self.prefix;
                 let total = PREFIX_BYTES + u32::from_be_bytes(length) as usize;
-                let taken = data.len().min(total - self.bytes);
-                self.bytes = (self.bytes + taken) % total;
-                data = &data[taken..];
+                let consumed = data.len().min(total - self.bytes);
+                self.bytes = (self.bytes + consumed) % total;
+                data = &data[consumed..];
             }
         }
     }

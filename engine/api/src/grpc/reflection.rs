@@ -61,7 +61,7 @@ impl Reflection {
         self
     }
 
-    fn answer(&self, query: &Query) -> Result<Resolved, Status> {
+    fn resolve(&self, query: &Query) -> Result<Resolved, Status> {
         let found = match query {
             Query::Services => return Ok(Resolved::Services(self.services.clone())),
             Query::Extensions => return Ok(Resolved::Nothing),
@@ -85,20 +85,24 @@ fn symbols(file: &FileDescriptorProto) -> Vec<String> {
     let mut open: Vec<_> = file
         .message_type
         .iter()
-        .map(|one| (one.name().to_owned(), one))
+        .map(|descriptor| (descriptor.name().to_owned(), descriptor))
         .collect();
     while let Some((name, message)) = open.pop() {
         let inner = message.nested_type.iter();
-        open.extend(inner.map(|one| (format!("{name}.{}", one.name()), one)));
+        open.extend(inner.map(|descriptor| (format!("{name}.{}", descriptor.name()), descriptor)));
         names.extend(
             message
                 .enum_type
                 .iter()
-                .map(|one| format!("{name}.{}", one.name())),
+                .map(|descriptor| format!("{name}.{}", descriptor.name())),
         );
         names.push(name);
     }
-    names.extend(file.enum_type.iter().map(|one| one.name().to_owned()));
+    names.extend(
+        file.enum_type
+            .iter()
+            .map(|descriptor| descriptor.name().to_owned()),
+    );
     names
         .iter()
         .map(|name| format!("{package}.{name}"))

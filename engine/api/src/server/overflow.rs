@@ -36,7 +36,7 @@ enum Admission {
 /// The connections that wait for a slot.
 pub(super) struct Overflow {
     slots: Arc<Semaphore>,
-    places: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
     /// One sender per connection, oldest first. Dropping it evicts the connection.
     evictions: VecDeque<oneshot::Sender<()>>,
 }
@@ -45,7 +45,7 @@ impl Overflow {
     pub fn new(slots: Arc<Semaphore>) -> Overflow {
         Overflow {
             slots,
-            places: Arc::new(Semaphore::new(MAX_CONNECTIONS)),
+            permits: Arc::new(Semaphore::new(MAX_CONNECTIONS)),
             evictions: VecDeque::new(),
         }
     }
@@ -53,10 +53,10 @@ impl Overflow {
     /// Starts serving a connection, after making room for it.
     pub async fn serve(&mut self, mut connection: Connection, stream: Stream, peer: SocketAddr) {
         self.evictions.retain(|eviction| !eviction.is_closed());
-        if self.places.available_permits() == 0 {
+        if self.permits.available_permits() == 0 {
             self.evictions.pop_front();
         }
-        let place = self.places.clone().acquire_owned().await;
+        let permit = self.permits.clone().acquire_owned().await;
         let (eviction, evicted) = oneshot::channel();
         self.evictions.push_back(eviction);
 
@@ -76,7 +76,7 @@ impl Overflow {
             let admit = async {
                 match first(slot.as_mut(), evicted).await {
                     First::One(()) => {
-                        drop(place);
+                        drop(permit);
                         gate.admission.send_replace(Admission::Admitted);
                         std::future::pending().await
                     }

@@ -117,7 +117,7 @@ impl Exporter {
     pub(super) fn add(
         &self,
         served: &Served<'_>,
-        took: Duration,
+        elapsed: Duration,
         parent: Option<TraceParent>,
     ) -> Option<u128> {
         let mut queue = self.queue();
@@ -145,7 +145,7 @@ impl Exporter {
             status: served.status,
             path: served.path.chars().take(MAX_PATH_CHARS).collect(),
             request_id: served.request_id.to_owned(),
-            start_ns: end_ns.saturating_sub(took.as_nanos() as u64),
+            start_ns: end_ns.saturating_sub(elapsed.as_nanos() as u64),
             end_ns,
         });
         Some(trace)

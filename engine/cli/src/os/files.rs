@@ -7,6 +7,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+pub use crate::compat::files_aliases::*;
+
 /// Lists the files in a directory recursively, skipping hidden files and symlinks to directories. Any other path is
 /// returned as is.
 pub fn files_within(path: &Path) -> io::Result<Vec<PathBuf>> {
@@ -30,16 +32,16 @@ pub fn files_within(path: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// Reads a file, or standard input for `-`. Fails if it exceeds `most` bytes.
-pub fn read_input(path: &Path, most: u64) -> io::Result<Vec<u8>> {
+/// Reads a file, or standard input for `-`. Fails if it exceeds `limit` bytes.
+pub fn read_input(path: &Path, limit: u64) -> io::Result<Vec<u8>> {
     let (input, size) = (
         open_input(path)?,
         path.metadata().map_or(0, |file| file.len()),
     );
-    let mut bytes = Vec::with_capacity(size.min(most) as usize + 1);
-    if size > most || input.take(most + 1).read_to_end(&mut bytes)? as u64 > most {
+    let mut bytes = Vec::with_capacity(size.min(limit) as usize + 1);
+    if size > limit || input.take(limit + 1).read_to_end(&mut bytes)? as u64 > limit {
         return Err(io::Error::other(format!(
-            "it exceeds the limit of {most} bytes; split it"
+            "it exceeds the limit of {limit} bytes; split it"
         )));
     }
     Ok(bytes)
@@ -67,7 +69,7 @@ pub fn replace_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
 }
 
 /// Returns whether a path is a directory, or an `s3://` URL that ends with `/`.
-pub fn is_folder(path: &Path) -> bool {
+pub fn is_directory(path: &Path) -> bool {
     path.is_dir() || s3::is_directory(path)
 }
 
@@ -116,7 +118,7 @@ pub fn regular_file(path: &Path) -> Option<(PathBuf, u64)> {
 }
 
 /// Creates a directory and its missing parents.
-pub fn create_folder(path: &Path) -> io::Result<()> {
+pub fn create_directory(path: &Path) -> io::Result<()> {
     fs::create_dir_all(path)
 }
 
@@ -155,7 +157,7 @@ impl Draft {
             .prefix(&name)
             .suffix(".partial")
             .permissions(std::os::unix::fs::PermissionsExt::from_mode(mode))
-            .tempfile_in(folder_of(path));
+            .tempfile_in(directory_of(path));
         // The original error names the temporary file, which the user did not specify.
         let file = file.map_err(|error| match error.kind() {
             io::ErrorKind::NotFound => io::Error::other("its directory does not exist"),
@@ -180,7 +182,7 @@ impl Draft {
     pub fn finish(self) -> io::Result<()> {
         self.file.as_file().sync_all()?;
         self.file.persist(&self.path)?;
-        File::open(folder_of(&self.path))?.sync_all()
+        File::open(directory_of(&self.path))?.sync_all()
     }
 }
 
@@ -192,9 +194,9 @@ pub fn may_replace(path: &Path, magic: &[u8]) -> bool {
     read.is_err() || magic.starts_with(&begin)
 }
 
-fn folder_of(path: &Path) -> &Path {
-    let folder = path
+fn directory_of(path: &Path) -> &Path {
+    let directory = path
         .parent()
-        .filter(|folder| !folder.as_os_str().is_empty());
-    folder.unwrap_or(Path::new("."))
+        .filter(|directory| !directory.as_os_str().is_empty());
+    directory.unwrap_or(Path::new("."))
 }

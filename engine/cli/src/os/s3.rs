@@ -1,6 +1,6 @@
 //! Blocking access to `s3://` objects, so that commands can use them like files. The `AWS_*` variables configure it.
 
-use super::{environment, scratch_folder, without_parents};
+use super::{environment, scratch_dir, without_parents};
 use holdfast_host::{FrozenFile, Host, tokio_host};
 use holdfast_objects::{Chunk, S3Section, S3Url, Store, Upload};
 use std::{
@@ -201,7 +201,7 @@ impl Download {
         if !is_url(url) {
             return Ok(None);
         }
-        let (mut object, directory) = (Object::open(url)?, scratch_folder()?);
+        let (mut object, directory) = (Object::open(url)?, scratch_dir()?);
         let name = url.file_name().unwrap_or("object".as_ref());
         let path = directory.path().join(name);
         let bytes = io::copy(&mut object, &mut std::fs::File::create_new(&path)?)?;

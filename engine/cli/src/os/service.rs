@@ -62,21 +62,21 @@ pub fn hangups() -> Signal {
 
 /// Revokes other users' access to a data directory that was created externally or by an earlier version. A directory
 /// that contains unrelated files is left unchanged.
-pub fn keep_private(folder: &Path) {
-    let Ok(mode) = folder.metadata().map(|found| found.permissions().mode()) else {
+pub fn keep_private(directory: &Path) {
+    let Ok(mode) = directory.metadata().map(|found| found.permissions().mode()) else {
         return;
     };
     if mode & 0o077 == 0 {
         return;
     }
-    let has_only_data = fs::read_dir(folder)
+    let has_only_data = fs::read_dir(directory)
         .is_ok_and(|mut all| all.all(|entry| entry.is_ok_and(|entry| is_own(&entry))));
     let private = fs::Permissions::from_mode(mode & !0o077);
-    let folder_name = folder.display();
-    if has_only_data && fs::set_permissions(folder, private).is_ok() {
-        tracing::info!(folder = %folder_name, "revoked other users' access to the data directory");
+    let directory_name = directory.display();
+    if has_only_data && fs::set_permissions(directory, private).is_ok() {
+        tracing::info!(folder = %directory_name, "revoked other users' access to the data directory");
     } else if mode & 0o007 != 0 {
-        tracing::warn!(folder = %folder_name, "the data directory is accessible to other users: give the node a dedicated directory with mode 700");
+        tracing::warn!(folder = %directory_name, "the data directory is accessible to other users: give the node a dedicated directory with mode 700");
     }
 }
 
@@ -87,19 +87,19 @@ pub fn is_public(file: &Path) -> bool {
 }
 
 /// Checks that the process can create files in a data directory, or create the directory itself. Leaves nothing behind.
-pub fn check_writable(folder: &Path) -> io::Result<()> {
-    let there = folder.ancestors().find(|folder| folder.is_dir());
-    tempfile::tempfile_in(there.unwrap_or(Path::new("."))).map(drop)
+pub fn check_writable(directory: &Path) -> io::Result<()> {
+    let existing = directory.ancestors().find(|directory| directory.is_dir());
+    tempfile::tempfile_in(existing.unwrap_or(Path::new("."))).map(drop)
 }
 
 /// Transfers root-owned files in a data directory to the owner of `model`, so that root can operate on a service's
 /// directory.
-pub fn give_to_owner(folder: &Path, model: &Path) -> io::Result<()> {
+pub fn give_to_owner(directory: &Path, model: &Path) -> io::Result<()> {
     let owner = model.metadata()?;
     if owner.uid() == ROOT {
         return Ok(());
     }
-    for entry in fs::read_dir(folder)? {
+    for entry in fs::read_dir(directory)? {
         let entry = entry?;
         if is_own(&entry) && entry.file_name() != "lost+found" {
             give(&entry, &owner)?;

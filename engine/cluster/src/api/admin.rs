@@ -86,7 +86,7 @@ impl State {
 
     fn task_replies(&self) -> Vec<TaskReply> {
         let mut tasks = [self.replica.disk().tasks(), self.groups.tasks()].concat();
-        tasks.sort_by(|one, other| one.name.cmp(&other.name));
+        tasks.sort_by(|left, other| left.name.cmp(&other.name));
 
         let now = self.host.now();
         let replies = tasks.into_iter().map(|task| TaskReply {
@@ -274,6 +274,6 @@ pub(super) const ROLES: [(Role, &str); 4] = [
 ];
 
 fn role_name(role: Role) -> &'static str {
-    let named = ROLES.iter().find(|(one, _)| *one == role);
+    let named = ROLES.iter().find(|(candidate, _)| *candidate == role);
     named.expect("every role has a name").1
 }

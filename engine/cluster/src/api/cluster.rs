@@ -109,8 +109,8 @@ impl State {
             }
             self.host.sleep(CONTACT_TIMEOUT / 16).await;
         };
-        outcome.map_err(|why| {
-            let kind = match why {
+        outcome.map_err(|reason| {
+            let kind = match reason {
                 MembershipError::Invalid => ProblemKind::BadRequest,
                 MembershipError::NotMember => ProblemKind::NotFound,
                 MembershipError::Full => ProblemKind::QuotaReached,
@@ -119,12 +119,12 @@ impl State {
                 | MembershipError::NotAble => ProblemKind::WrongStatus,
             };
             let node = match &command {
-                GroupCommand::Replace { old, .. } if why == MembershipError::NotMember => *old,
+                GroupCommand::Replace { old, .. } if reason == MembershipError::NotMember => *old,
                 GroupCommand::Replace { new, .. } => *new,
                 GroupCommand::Add { node, .. } | GroupCommand::Remove { node } => *node,
-                _ => return Problem::new(kind, why.to_string()),
+                _ => return Problem::new(kind, reason.to_string()),
             };
-            Problem::new(kind, format!("node {node}: {why}"))
+            Problem::new(kind, format!("node {node}: {reason}"))
         })
     }
 
@@ -194,12 +194,12 @@ fn explain(waiting: &Waiting) -> String {
         [] => String::new(),
         silent => format!("; no response yet from {silent:?}"),
     };
-    let why = match waiting {
+    let reason = match waiting {
         Waiting {
             is_stranger: true, ..
         } => "it has no data and is not a member of the cluster",
         Waiting { has_log: true, .. } => "it has no data and is waiting for the leader to admit it",
         _ => "it has no data; a new cluster is bootstrapped once all its members have responded",
     };
-    format!("{why}{silent}")
+    format!("{reason}{silent}")
 }

@@ -117,10 +117,10 @@ fn find_file(services: &[&Service], name: &str) -> Option<Bytes> {
 fn pages(services: &[&Service]) -> String {
     let pages = services.iter().filter_map(|service| {
         let first_line = service.page?.lines().next().unwrap_or_default();
-        let place = first_line
+        let location = first_line
             .strip_prefix("// ")
-            .and_then(|place| place.split_once(" > "));
-        let (group, title) = place.unwrap_or(("Other", service.name));
+            .and_then(|location| location.split_once(" > "));
+        let (group, title) = location.unwrap_or(("Other", service.name));
         Some(json!({"name": service.name, "group": group, "title": title}))
     });
     format!("export const PAGES = {};\n", Value::from_iter(pages))

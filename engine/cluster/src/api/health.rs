@@ -107,7 +107,7 @@ impl Readiness {
         };
         match self.backend.host.timeout(READY_TIMEOUT, read).await {
             Ok(Ok(waiting)) => match waiting.await {
-                Some(why) => Err(Problem::new(ProblemKind::Unavailable, why)),
+                Some(reason) => Err(Problem::new(ProblemKind::Unavailable, reason)),
                 None => Ok(()),
             },
             Ok(Err(RequestError::Rejected(Rejection::TimedOut))) | Err(_) => {

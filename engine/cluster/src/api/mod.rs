@@ -15,7 +15,7 @@ pub use table::{MANIFEST, SERVICE};
 
 use crate::{
     config::{BackupSection, Config, S3Section},
-    folder::PENDING_AUDIT,
+    data_dir::PENDING_AUDIT,
     groups::Groups,
     maintenance::Maintenance,
 };
@@ -121,7 +121,7 @@ pub fn start(
         range_bytes: limits.range_bytes,
     };
     let kv = KvApi::new(backend.clone(), replica.clone(), kv);
-    parts.insert(kv.kept_by(maintenance.keeper.clone()));
+    parts.insert(kv.with_keeper(maintenance.keeper.clone()));
     let readiness = Readiness::new(&backend, maintenance);
     let backups = Backups::new(config, maintenance);
     let etcd = etcd::start(config, &backend, &backups, (pulse, address), planted);

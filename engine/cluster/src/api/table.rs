@@ -14,8 +14,8 @@ use holdfast_api::{
     launch::Manifest,
     openapi::OpenApi,
     table::{
-        Access, BodyLimit, Caching, Content, Effect, Head, Kind, Operation, Parameter, Path, Place,
-        Reply, RequestBody, Service, schema_of,
+        Access, BodyLimit, Caching, Content, Effect, Head, Kind, Operation, Parameter,
+        ParameterLocation, Path, Reply, RequestBody, Service, schema_of,
     },
 };
 use http::Method;
@@ -70,7 +70,7 @@ pub static SERVICE: Service = Service {
             label: "member",
             parameters: &[Parameter {
                 name: "node",
-                place: Place::Path,
+                place: ParameterLocation::Path,
                 kind: Kind::Number,
                 about: "The node ID.",
             }],

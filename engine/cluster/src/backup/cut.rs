@@ -4,12 +4,12 @@
 //! If every read finds the noted index, the cluster had exactly these states between the two rounds. No clock is
 //! involved. Pausing the members' proposals only makes that outcome likely.
 
-use super::{Backup, Place, TABLES, take::temp_path_of};
+use super::{Backup, GroupPosition, TABLES, create::temp_path_of};
 use crate::{groups::Group, maintenance::Maintenance, replica::VERSION_TIMEOUT};
 use holdfast_api::{Problem, ProblemKind, backend::unread};
 use holdfast_host::BoxFuture;
 use holdfast_kv::Kv;
-use holdfast_replica::{Consistency, HeldFile, PendingCapture, StateMachine, meet};
+use holdfast_replica::{Consistency, PendingCapture, PinnedFile, StateMachine, meet};
 use std::{sync::Arc, time::Duration};
 
 /// The maximum time for which one attempt delays the cluster's writes.
@@ -21,24 +21,24 @@ const POLL_INTERVAL: Duration = Duration::from_millis(2);
 const PAUSES_SINCE: u32 = 18;
 
 /// One group's on-disk data, pinned until this value is dropped.
-pub(crate) struct Taken {
-    pub position: Place,
-    pub file: HeldFile,
+pub(crate) struct Captured {
+    pub position: GroupPosition,
+    pub file: PinnedFile,
 }
 
 /// A group's capture whose index is fixed.
-pub(crate) type Taking = BoxFuture<'static, Result<Taken, Problem>>;
+pub(crate) type Taking = BoxFuture<'static, Result<Captured, Problem>>;
 
-impl Taken {
+impl Captured {
     /// Waits for a replica's on-disk data, and returns it with the in-memory state as of the same entry.
-    pub async fn of<S: StateMachine>(pending: PendingCapture<S>) -> Result<(Taken, S), Problem> {
+    pub async fn of<S: StateMachine>(pending: PendingCapture<S>) -> Result<(Captured, S), Problem> {
         let captured = pending.finish().await.map_err(unread)?.map_err(|error| {
             Problem::new(
                 ProblemKind::Unavailable,
                 format!("this node cannot take a backup: {error}"),
             )
         })?;
-        let position = Place {
+        let position = GroupPosition {
             number: 0,
             index: captured.state.applied(),
             term: captured.state.applied_term(),
@@ -46,15 +46,18 @@ impl Taken {
             on_disk: captured.on_disk,
         };
         let file = captured.file;
-        Ok((Taken { position, file }, captured.state.machine().clone()))
+        Ok((
+            Captured { position, file },
+            captured.state.machine().clone(),
+        ))
     }
 }
 
 /// The data of all groups.
 pub(super) struct Cut {
-    pub main: Taken,
+    pub main: Captured,
     pub keys: Kv,
-    pub groups: Vec<(String, Taken)>,
+    pub groups: Vec<(String, Captured)>,
     /// The groups that are disabled on this node.
     pub left_out: Vec<String>,
 }
@@ -115,10 +118,10 @@ async fn has_old_member(node: &Maintenance) -> bool {
     );
     let members = node.replica.cluster().borrow().members.clone();
     for (peer, address) in members.iter().filter(|(peer, _)| **peer != own) {
-        let met = host
+        let info = host
             .timeout(VERSION_TIMEOUT, meet(host, own, *peer, address))
             .await;
-        if matches!(met, Ok(Ok(met)) if met.version < PAUSES_SINCE) {
+        if matches!(info, Ok(Ok(info)) if info.version < PAUSES_SINCE) {
             return true;
         }
     }
@@ -232,13 +235,13 @@ impl Captures {
     async fn finish(self) -> Result<Option<Cut>, Problem> {
         let mut groups = Vec::new();
         for (name, number, taking) in self.groups {
-            groups.push(taking.await.map(|mut taken| {
-                taken.position.number = number;
-                (name, taken)
+            groups.push(taking.await.map(|mut captured| {
+                captured.position.number = number;
+                (name, captured)
             }));
         }
         let main = match self.main {
-            Some(pending) => Some(Taken::of(pending).await?),
+            Some(pending) => Some(Captured::of(pending).await?),
             None => None,
         };
         let groups = groups.into_iter().collect::<Result<_, _>>()?;

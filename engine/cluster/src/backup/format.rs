@@ -143,10 +143,10 @@ impl Decoder {
     }
 
     /// Returns a corruption error at the current frame.
-    pub(super) fn corrupt(&self, why: impl ToString) -> BackupError {
+    pub(super) fn corrupt(&self, reason: impl ToString) -> BackupError {
         BackupError::Damaged {
             at: self.at,
-            why: why.to_string(),
+            why: reason.to_string(),
         }
     }
 
@@ -203,7 +203,7 @@ impl Decoder {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::backup::Place;
+    use crate::backup::GroupPosition;
 
     fn frames(data_version: u32) -> Vec<Frame> {
         let head = Head {
@@ -215,7 +215,7 @@ mod tests {
             node: 1,
             revision: 2,
             keys: 1,
-            main: Place {
+            main: GroupPosition {
                 number: 0,
                 index: 3,
                 term: 1,
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn frames_come_back_in_pieces_of_any_size() {
+    fn frames_come_back_in_chunks_of_any_size() {
         let frames = frames(DATA_VERSION);
         let bytes = encoded(&frames).concat();
         assert_eq!(bytes[..13], *b"HFBACKUP\x01\0\0\0\x01");
@@ -284,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn a_later_version_is_refused_by_name() {
+    fn a_later_version_is_rejected_by_name() {
         let later = encoded(&frames(DATA_VERSION + 1)).concat();
         let error = decoded(&later, 64).expect_err("later").to_string();
         assert!(error.contains("from engine 9.0.0"), "{error}");

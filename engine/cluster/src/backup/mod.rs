@@ -16,6 +16,7 @@
 //! SHA-256 of all preceding bytes.
 
 mod age_format;
+mod create;
 mod cut;
 #[cfg_attr(not(feature = "encryption"), path = "no_encryption.rs")]
 mod encryption;
@@ -24,11 +25,13 @@ mod name;
 mod reset_time;
 mod restore;
 pub(crate) mod schedule;
-mod take;
 
+pub use crate::compat::backup_aliases::*;
 #[doc(hidden)]
 pub use age_format::{AGE_MAGIC, InvalidKey};
-pub(crate) use cut::{Taken, Taking};
+pub use create::BlobSource;
+pub(crate) use create::{Backup, Origin};
+pub(crate) use cut::{Captured, Taking};
 #[doc(hidden)]
 pub use encryption::{Encryption, Identities, Recipients};
 pub use format::{Decoder, Frame, MAGIC};
@@ -37,8 +40,6 @@ pub use name::BackupName;
 #[doc(hidden)]
 pub use reset_time::{Redated, ResetError, future_time};
 pub use restore::{Target, check, check_with, restore, restore_and_reset_time};
-pub use take::BlobSource;
-pub(crate) use take::{Backup, Origin};
 
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, io, path::PathBuf};
@@ -70,9 +71,9 @@ pub struct Head {
     /// The number of keys in the store.
     pub keys: u64,
     /// The log position of the keys and tables.
-    pub main: Place,
+    pub main: GroupPosition,
     /// The log positions of the other groups, by name.
-    pub groups: BTreeMap<String, Place>,
+    pub groups: BTreeMap<String, GroupPosition>,
     /// The groups that are missing from the backup because they were disabled on that node.
     pub left_out: Vec<String>,
     /// Whether the node's blobs were requested.
@@ -87,7 +88,7 @@ pub struct Head {
 
 /// The last log entry included in a group's data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Place {
+pub struct GroupPosition {
     /// The group's number; 0 for the first group.
     pub number: u64,
     /// The entry's index.

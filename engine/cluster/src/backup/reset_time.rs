@@ -1,7 +1,7 @@
 //! A restore that moves a cluster's time back from the future.
 
-use super::{BackupError, GROUP, Head, Place};
-use crate::{Catalog, folder::clear};
+use super::{BackupError, GROUP, GroupPosition, Head};
+use crate::{Catalog, data_dir::clear};
 use holdfast_api::{
     launch::{GroupResets, Manifest, TimeReset},
     parse_rfc3339, rfc3339,
@@ -89,9 +89,9 @@ impl Redated {
     }
 
     /// Returns a group's position with its new time.
-    pub(super) fn position(&self, position: Place) -> Place {
+    pub(super) fn position(&self, position: GroupPosition) -> GroupPosition {
         let time = position.time.min(self.to.as_nanos());
-        Place { time, ..position }
+        GroupPosition { time, ..position }
     }
 
     pub(super) fn count(&mut self, records: Vec<(&'static str, usize)>) {
@@ -141,8 +141,8 @@ mod tests {
         tables: |_| holdfast_tables::Services::default(),
     };
 
-    fn position(time: u64) -> Place {
-        Place {
+    fn position(time: u64) -> GroupPosition {
+        GroupPosition {
             number: 0,
             index: 9,
             term: 2,

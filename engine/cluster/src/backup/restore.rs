@@ -1,13 +1,13 @@
 //! Restores a backup into the data directory of a new single-member cluster.
 
 use super::{
-    AGE_MAGIC, BLOB, BackupError, Decoder, Frame, GROUP, Head, Identities, JOURNAL, KEYS, Place,
-    Redated, ResetError, TABLES, format::FRAME_BYTES,
+    AGE_MAGIC, BLOB, BackupError, Decoder, Frame, GROUP, GroupPosition, Head, Identities, JOURNAL,
+    KEYS, Redated, ResetError, TABLES, format::FRAME_BYTES,
 };
 use crate::{
     Catalog, Mutant,
     config::group_of,
-    folder::{FolderError, Identity, RESTORING, clear, replica_of},
+    data_dir::{DataDirError, Identity, RESTORING, clear, replica_of},
     replica::store_options,
 };
 use bytes::Bytes;
@@ -17,7 +17,7 @@ use holdfast_host::{Disk, FrozenFile, OpenMode, UnixTime, write_all_at, write_du
 use holdfast_kv::{DEFAULT_MEMORY_BYTES, Kv};
 use holdfast_planted::planted;
 use holdfast_replica::{
-    DiskMachine, GroupRecord, Restored, SegmentFiles, SnapshotSource, StateMachine, state_folder,
+    DiskMachine, GroupRecord, Restored, SegmentFiles, SnapshotSource, StateMachine, state_directory,
 };
 use holdfast_tables::{Tables, TablesOptions};
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
@@ -113,9 +113,9 @@ fn write(
     reset: Option<&mut Redated>,
 ) -> Result<Head, BackupError> {
     let data_dir = &target.folder;
-    let write_error = |why: &dyn Error| BackupError::Write {
+    let write_error = |reason: &dyn Error| BackupError::Write {
         folder: data_dir.clone(),
-        why: why.to_string(),
+        why: reason.to_string(),
     };
     disk.create_dir(data_dir)
         .map_err(|error| write_error(&error))?;
@@ -274,12 +274,12 @@ fn notify_services(
     Ok(disk.remove(&path.with_file_name(format!("{STAGING_FILE}-checksums")))?)
 }
 
-fn clear_parts(disk: &mut dyn Disk, data_dir: &Path) -> Result<(), FolderError> {
+fn clear_parts(disk: &mut dyn Disk, data_dir: &Path) -> Result<(), DataDirError> {
     let mut parts = ["replica", "groups", JOURNALS, "blobs"].into_iter();
     parts.try_for_each(|part| clear(disk, &data_dir.join(part)))
 }
 
-fn restored<S>(machine: S, position: &Place, data_id: u64) -> Restored<S> {
+fn restored<S>(machine: S, position: &GroupPosition, data_id: u64) -> Restored<S> {
     Restored {
         machine,
         index: position.index,
@@ -315,7 +315,7 @@ fn copy_parts(
             .is_some_and(|service| catalog.has_journal(service));
         let (directory, file) = match (&name[..], group, blob) {
             (KEYS, ..) => {
-                let files = state_folder(&replica_of(&target.folder));
+                let files = state_directory(&replica_of(&target.folder));
                 let store = Kv::new().with_memory(DEFAULT_MEMORY_BYTES);
                 return Ok(store.read_with_files(reader, &files, 0)?);
             }

@@ -29,9 +29,9 @@ pub(crate) async fn run(
     };
     let host = &backups.node.host;
     // Until then, this node cannot know whether the cluster is able to take a backup.
-    let mut standing = backups.node.replica.disk().standing();
-    if standing
-        .wait_for(|standing| standing.leader.is_some())
+    let mut status = backups.node.replica.disk().standing();
+    if status
+        .wait_for(|status| status.leader.is_some())
         .await
         .is_err()
     {
@@ -92,14 +92,14 @@ async fn attempt(
 
 async fn history_id(backups: &Backups) -> Result<u64, AnyError> {
     let replica = &backups.node.replica;
-    let mut standing = replica.disk().standing();
+    let mut status = replica.disk().standing();
     // A single member gets a data ID only when something needs one.
-    let is_alone = standing.borrow().is_alone;
-    if is_alone && replica.disk().history_id().is_none() {
+    let is_sole_member = status.borrow().is_alone;
+    if is_sole_member && replica.disk().history_id().is_none() {
         let data_id = replica.host().rng("data-id").next_u64().max(1);
         let command = GroupCommand::Mark { birth: data_id };
         replica.change_group(command).await??;
-        standing.wait_for(|standing| standing.birth != 0).await?;
+        status.wait_for(|status| status.birth != 0).await?;
     }
     let history = replica.disk().history_id();
     Ok(history.ok_or("not all members have been reachable yet")?)

@@ -35,10 +35,10 @@ pub fn explain(text: &str, file: &Path, error: &toml::de::Error) -> ConfigError 
                 .and_then(|line| line.split_once('='))
                 .map(|(key, _)| format!("`{}`{in_section}: ", key.trim()));
             let written = line.and_then(|line| text.lines().nth(line - 1));
-            let why = written
+            let reason = written
                 .and_then(common_mistake)
                 .unwrap_or(error.message().trim());
-            format!("{}{why}", key.unwrap_or_default())
+            format!("{}{reason}", key.unwrap_or_default())
         }
     };
     ConfigError {
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_are_not_told() {
+    fn secrets_are_not_shown() {
         let text = r#"invalid type: string "hf_0123456789ab_secret1", expected a table; see hf_"#;
         let clean = r#"invalid type: string "hf_0123456789ab_...", expected a table; see hf_"#;
         assert_eq!(without_secrets(text), clean);

@@ -22,7 +22,7 @@ impl HttpConfig {
             let rest = text.split_once("://").map(|(_, rest)| rest);
             text == "*" || rest.is_some_and(|rest| !rest.is_empty() && !rest.contains(['/', '*']))
         };
-        if let Some(bad) = self.origins.iter().find(|one| !is_origin(one)) {
+        if let Some(bad) = self.origins.iter().find(|entry| !is_origin(entry)) {
             return Some(format!(
                 "http.origins: `{bad}` is not a valid origin; expected a scheme, a host and an optional port, such as \
                  https://app.example.com"
@@ -30,12 +30,12 @@ impl HttpConfig {
         }
         let is_name =
             |text: &String| text == "*" || !text.is_empty() && !text.contains([':', '/', '*', ' ']);
-        if let Some(bad) = self.hosts.iter().find(|one| !is_name(one)) {
+        if let Some(bad) = self.hosts.iter().find(|entry| !is_name(entry)) {
             return Some(format!(
                 "http.hosts: `{bad}` is not a host name; expected one without a port, such as db.example.com"
             ));
         }
-        (!has_keys && self.origins.iter().any(|one| one == "*")).then(|| {
+        (!has_keys && self.origins.iter().any(|entry| entry == "*")).then(|| {
             "http.origins = [\"*\"] gives every web page full access to this node: list the sites, or set auth.mode = \"keys\"".into()
         })
     }

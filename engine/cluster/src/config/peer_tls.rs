@@ -42,15 +42,15 @@ impl PeerTlsSection {
     /// Returns the first error, naming its key.
     #[doc(hidden)]
     pub fn validation_error(&self) -> Option<String> {
-        let given = [&self.cert, &self.key, &self.ca].map(Option::is_some);
-        let has_any = given.contains(&true) || self.name.is_some();
+        let present = [&self.cert, &self.key, &self.ca].map(Option::is_some);
+        let has_any = present.contains(&true) || self.name.is_some();
         if self.cluster_key.is_some() && has_any {
             return Some(
                 "peer_tls has both a cluster_key and certificate settings: use only one of them"
                     .into(),
             );
         }
-        (has_any && given.contains(&false)).then(|| {
+        (has_any && present.contains(&false)).then(|| {
             "peer certificates require peer_tls.cert, peer_tls.key and peer_tls.ca. If all members share one \
              self-signed certificate, use it as the ca too"
                 .into()

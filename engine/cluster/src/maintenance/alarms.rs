@@ -122,12 +122,12 @@ impl Reading {
 
     fn of_group(&self, of: &str, status: &Status) -> Vec<Alarm> {
         let mut alarms = Vec::new();
-        if let Some((at, took)) = status.storage.last_slow
+        if let Some((at, elapsed)) = status.storage.last_slow
             && self.now.since(at) < SLOW_FOR
         {
-            let took = took.as_millis();
+            let elapsed = elapsed.as_millis();
             let detail = format!(
-                "an fsync of the log{of} took {took} ms in the last minute. Move the data directory to a faster or dedicated disk"
+                "an fsync of the log{of} took {elapsed} ms in the last minute. Move the data directory to a faster or dedicated disk"
             );
             alarms.push(alarm("slow-disk", detail));
         }
@@ -228,7 +228,7 @@ mod tests {
     const LAST: u64 = 50_000;
 
     /// A leader with one follower.
-    fn leader(behind: u64, answers: Option<bool>) -> Status {
+    fn leader(behind: u64, is_reachable: Option<bool>) -> Status {
         Status {
             id: 1,
             role: Role::Leader,
@@ -249,7 +249,7 @@ mod tests {
                 address: "b:7481".to_owned(),
                 role: MemberRole::Voter,
                 matched: Some(LAST - behind),
-                answers,
+                answers: is_reachable,
             }],
             is_changing: false,
             waiting: None,
@@ -309,22 +309,22 @@ mod tests {
                 (reading.main, reading.groups) = (Some(main), vec![("ledger".to_owned(), ledger)])
             })
         };
-        let (whole, lacking) = (|| leader(0, Some(true)), || leader(0, Some(false)));
-        assert_eq!(with(whole(), lacking()), ["member-down"]);
+        let (healthy, lacking) = (|| leader(0, Some(true)), || leader(0, Some(false)));
+        assert_eq!(with(healthy(), lacking()), ["member-down"]);
         assert_eq!(with(lacking(), lacking()), ["member-down"], "told once");
         assert_eq!(
             with(
-                whole(),
+                healthy(),
                 Status {
                     leader: None,
-                    ..whole()
+                    ..healthy()
                 }
             ),
             ["no-leader"]
         );
         assert!(
             with(
-                whole(),
+                healthy(),
                 Status {
                     is_resting: true,
                     ..lacking()

@@ -9,8 +9,8 @@ impl Maintenance {
     /// Returns the members whose clocks are wrong, each with the seconds by which it is ahead.
     pub(super) fn wrong_clocks(&self) -> BTreeMap<u64, i64> {
         let own = self.replica.disk().standing().borrow().id;
-        let wrong = self.replica.clock().map(|clock| clock.wrong_clocks(own));
-        wrong.unwrap_or_default()
+        let skewed = self.replica.clock().map(|clock| clock.wrong_clocks(own));
+        skewed.unwrap_or_default()
     }
 
     pub(super) fn clock_alarms(&self) -> Vec<Alarm> {

@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_latest_samples_are_kept() {
+    fn only_the_latest_samples_are_retained() {
         let mut history = History::default();
         (0..100).for_each(|time_ms| history.add(time_ms, 1, BTreeMap::new()));
         assert_eq!(history.samples()[0].time_ms, 40);

@@ -2,7 +2,7 @@
 
 use super::{Maintenance, POLL_INTERVAL};
 use crate::{
-    folder::{Identity, replica_of},
+    data_dir::{Identity, replica_of},
     groups::{Group, RESTORE_ADVICE},
     repair::has_quorum_elsewhere,
     replica::cluster_version,
@@ -49,8 +49,8 @@ impl Maintenance {
                     continue;
                 };
                 tracing::debug!(group = name, bytes, "scrub finished");
-                let standing = *group.disk().standing().borrow();
-                if standing.leads && !standing.is_alone && bytes < settings.compare_bytes {
+                let status = *group.disk().standing().borrow();
+                if status.leads && !status.is_alone && bytes < settings.compare_bytes {
                     // The next pass tries again.
                     let _ = group.compare().await;
                 }
@@ -84,10 +84,10 @@ impl Maintenance {
             let directory = name.as_ref().map_or(replica_of(&self.data), |name| {
                 self.data.join("groups").join(name)
             });
-            let why = reason.clone();
+            let cause = reason.clone();
             let marked = self
                 .host
-                .blocking(move |disk| Mark::Corrupt.set(disk, &directory, &why));
+                .blocking(move |disk| Mark::Corrupt.set(disk, &directory, &cause));
             match (marked.await, name) {
                 (Ok(()), Some(name)) => self.groups.restart(&name, &reason),
                 (Ok(()), None) => self.groups.restart_node(reason),
@@ -114,7 +114,7 @@ impl Maintenance {
             .groups
             .corruptions()
             .into_iter()
-            .map(|(name, why)| (Some(name), why))
+            .map(|(name, reason)| (Some(name), reason))
             .collect();
         corruptions.retain(|name, _| name.as_ref().is_none_or(|name| !self.host.is_stopped(name)));
         let mut alarms = Vec::new();

@@ -55,9 +55,9 @@ impl Maintenance {
         let transfer = |(name, number)| {
             let group = running.get(name);
             async move {
-                let met = meet_group(&self.host, own, to.id, &to.address, number);
+                let info = meet_group(&self.host, own, to.id, &to.address, number);
                 if to.id != own {
-                    self.host.timeout(VERSION_TIMEOUT, met).await.ok()?.ok()?;
+                    self.host.timeout(VERSION_TIMEOUT, info).await.ok()?.ok()?;
                 }
                 // As for the first group, the status shows whether it has succeeded.
                 group?.transfer_leader(to.id).ok()

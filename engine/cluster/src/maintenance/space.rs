@@ -3,7 +3,7 @@
 use super::Maintenance;
 use crate::{
     budgets::size_of,
-    folder::{TABLES, replica_of},
+    data_dir::{TABLES, replica_of},
     wire::Alarm,
 };
 use holdfast_api::{

@@ -129,9 +129,9 @@ impl Number {
     }
 
     /// Multiplies by `part / whole`, and rounds to `decimals` places. Returns `None` if the result is too large, or
-    /// `whole` is 0.
-    pub fn share(self, part: i64, whole: i64, decimals: u32) -> Option<Number> {
-        let share = self.0.checked_mul(part.into())?.checked_div(whole.into())?;
+    /// `total` is 0.
+    pub fn share(self, part: i64, total: i64, decimals: u32) -> Option<Number> {
+        let share = self.0.checked_mul(part.into())?.checked_div(total.into())?;
         Some(Number(rounded(share, decimals)).trimmed())
     }
 }
@@ -145,8 +145,8 @@ impl std::ops::Neg for Number {
 }
 
 impl From<i64> for Number {
-    fn from(whole: i64) -> Number {
-        Number(whole.into())
+    fn from(integer: i64) -> Number {
+        Number(integer.into())
     }
 }
 

@@ -34,28 +34,28 @@ pub fn iban(text: &str) -> Result<String, String> {
     let mut compact = text.to_ascii_uppercase();
     compact.retain(|c| !is_gap(c));
     let compact = compact.trim_start_matches("IBAN").trim_start_matches(':');
-    let wrong = |cause: &str| Err(format!("`{text}` is not a valid IBAN: {cause}"));
+    let invalid = |cause: &str| Err(format!("`{text}` is not a valid IBAN: {cause}"));
     let bytes = compact.as_bytes();
     if !matches!(
         bytes,
         [b'A'..=b'Z', b'A'..=b'Z', b'0'..=b'9', b'0'..=b'9', ..]
     ) {
-        return wrong("it must begin with a country code and two digits, such as DE89");
+        return invalid("it must begin with a country code and two digits, such as DE89");
     }
     if !bytes.iter().all(u8::is_ascii_alphanumeric) {
-        return wrong("it may contain only letters, digits and spaces");
+        return invalid("it may contain only letters, digits and spaces");
     }
     let (country, found) = (&compact[..2], compact.len());
     let Some((length, _)) = LENGTHS.iter().find(|(_, all)| all.contains(country)) else {
-        return wrong(&format!("{country} is not a country that uses IBANs"));
+        return invalid(&format!("{country} is not a country that uses IBANs"));
     };
     if found != *length {
-        return wrong(&format!(
+        return invalid(&format!(
             "an IBAN from {country} has {length} characters, not {found}"
         ));
     }
     if !has_valid_check_digits(compact) || !("02"..="98").contains(&&compact[2..4]) {
-        return wrong("its check digits do not match, so a character is mistyped");
+        return invalid("its check digits do not match, so a character is mistyped");
     }
     Ok(compact.to_owned())
 }

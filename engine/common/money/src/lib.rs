@@ -7,6 +7,7 @@ pub mod table;
 pub mod text;
 
 mod amount;
+mod compat;
 mod date;
 mod iban;
 

@@ -20,7 +20,7 @@ const MAX_QUOTED: usize = 60;
 
 /// An error reading a table.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{}{cause}", self.place())]
+#[error("{}{cause}", self.location())]
 pub struct SheetError {
     /// The 1-based row number, as shown in a spreadsheet.
     pub row: Option<usize>,
@@ -54,7 +54,7 @@ impl SheetError {
         }
     }
 
-    fn place(&self) -> String {
+    fn location(&self) -> String {
         match (self.row, &self.column) {
             (Some(row), Some(column)) => format!("row {row}, column {column}: "),
             (Some(row), None) => format!("row {row}: "),
@@ -192,7 +192,7 @@ impl Table {
     }
 
     /// Rejects the table as ambiguous if another column has the same name as `column` but different values.
-    pub fn refuse_twin(&self, column: usize) -> Result<(), SheetError> {
+    pub fn reject_duplicate(&self, column: usize) -> Result<(), SheetError> {
         let names = &self.header.cells;
         let is_twin = |other: &usize| {
             names[*other].eq_ignore_ascii_case(&names[column])

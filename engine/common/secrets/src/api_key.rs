@@ -278,12 +278,12 @@ mod tests {
     #[test]
     fn base_32_is_that_of_the_rfc() {
         for (bytes, rfc) in [("f", "MY"), ("fo", "MZXQ"), ("foobar", "MZXW6YTBOI")] {
-            let place = |letter: &u8| {
+            let index_of = |letter: &u8| {
                 b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"
                     .iter()
                     .position(|l| l == letter)
             };
-            let expected = rfc.as_bytes().iter().map(place);
+            let expected = rfc.as_bytes().iter().map(index_of);
             let expected: String = expected
                 .map(|at| char::from(ALPHABET[at.expect("a letter")]))
                 .collect();
@@ -295,16 +295,16 @@ mod tests {
     fn keys_are_read_as_they_are_written() {
         let mut seen = BTreeSet::new();
         for seed in 0..200 {
-            let made = key(seed);
-            let text = made.reveal();
+            let generated = key(seed);
+            let text = generated.reveal();
             assert_eq!(text.len(), KEY_LEN);
-            assert_eq!(text.parse::<ApiKey>(), Ok(made.clone()));
-            assert_eq!(&text[3..15], made.id().as_str());
-            assert!(seen.insert(made.id()) && made.hash().is_of(&made));
-            assert!(!made.hash().is_of(&key(seed + 1)));
-            let hash = made.hash();
+            assert_eq!(text.parse::<ApiKey>(), Ok(generated.clone()));
+            assert_eq!(&text[3..15], generated.id().as_str());
+            assert!(seen.insert(generated.id()) && generated.hash().is_of(&generated));
+            assert!(!generated.hash().is_of(&key(seed + 1)));
+            let hash = generated.hash();
             assert_eq!(hash.to_string().parse(), Ok(hash));
-            let shown = format!("{made:?}");
+            let shown = format!("{generated:?}");
             assert!(!shown.contains(&text[20..]), "{shown}");
         }
     }

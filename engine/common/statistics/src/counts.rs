@@ -21,10 +21,10 @@ pub fn proportion_p(control: (u64, u64), treatment: (u64, u64)) -> Option<f64> {
 /// Returns the p-value of Pearson's test that two samples have the same distribution over the arms.
 ///
 /// Arms without units are excluded. Returns `None` if fewer than two remain, or an expected count is below 5.
-pub fn homogeneity_p(one: &[u64], other: &[u64]) -> Option<f64> {
-    let sizes = [one, other].map(|counts| counts.iter().sum::<u64>() as f64);
+pub fn homogeneity_p(left: &[u64], other: &[u64]) -> Option<f64> {
+    let sizes = [left, other].map(|counts| counts.iter().sum::<u64>() as f64);
     let (mut statistic, mut arms) = (0.0, 0);
-    for (first, second) in one
+    for (first, second) in left
         .iter()
         .zip(other)
         .filter(|(first, second)| **first + **second > 0)

@@ -6,10 +6,10 @@ use crate::probability;
 
 /// Replaces each p-value by the smallest so far.
 pub fn running_minimum(p_values: &[f64]) -> Vec<f64> {
-    let mut least = 1.0_f64;
+    let mut min = 1.0_f64;
     let lowered = p_values.iter().map(|p| {
-        least = least.min(probability(*p));
-        least
+        min = min.min(probability(*p));
+        min
     });
     lowered.collect()
 }
@@ -29,10 +29,10 @@ pub fn holm(p_values: &[f64]) -> Vec<f64> {
 /// order.
 pub fn benjamini_hochberg(p_values: &[f64]) -> Vec<f64> {
     let mut adjusted = vec![1.0; p_values.len()];
-    let mut least = 1.0_f64;
+    let mut min = 1.0_f64;
     for (rank, (index, p)) in ascending(p_values).into_iter().enumerate().rev() {
-        least = least.min(p * (p_values.len() as f64 / (rank + 1) as f64));
-        adjusted[index] = least;
+        min = min.min(p * (p_values.len() as f64 / (rank + 1) as f64));
+        adjusted[index] = min;
     }
     adjusted
 }

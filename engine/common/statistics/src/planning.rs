@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// The maximum control size that a plan may require.
-const MOST_UNITS: f64 = 1e18;
+const MAX_UNITS: f64 = 1e18;
 
 /// Returns the probability that the two-sided t test detects the effect, from the noncentral t distribution.
 ///
@@ -45,7 +45,7 @@ pub fn sample_size(standardised_effect: f64, alpha: f64, power: f64, ratio: f64)
     }
     while !enough(2.0 * low) {
         low *= 2.0;
-        if low > MOST_UNITS {
+        if low > MAX_UNITS {
             return None;
         }
     }
@@ -85,5 +85,5 @@ fn known_variance_size(
     });
     let n = (shift / effect) * (shift / effect) * (1.0 + 1.0 / ratio);
     let n = n.max(2.0).max(2.0 / ratio);
-    (n <= MOST_UNITS).then_some(n)
+    (n <= MAX_UNITS).then_some(n)
 }

@@ -86,14 +86,14 @@ pub fn clustered_quantile(sorted: &[f64], q: f64, below: &Comoments) -> Option<E
 /// Ties can push the measured fraction far above `q`, where fractions vary less. The variance then keeps the measured
 /// clustering effect but is rescaled to `q`, and is at least that of `n` independent values.
 fn rank_variance(q: f64, n: f64, share: &Estimate) -> Option<f64> {
-    let (wanted, measured) = (q * (1.0 - q), share.value * (1.0 - share.value));
+    let (expected, measured) = (q * (1.0 - q), share.value * (1.0 - share.value));
     if measured <= 0.0 {
         return None;
     }
     if share.value <= q + 1.5 / n {
         return (share.variance > 0.0).then_some(share.variance);
     }
-    Some((share.variance * (wanted / measured).max(1.0)).max(wanted / n))
+    Some((share.variance * (expected / measured).max(1.0)).max(expected / n))
 }
 
 /// Returns the width of an interval of sorted values, widened to account for its largest jump.

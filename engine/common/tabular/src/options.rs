@@ -61,8 +61,8 @@ fn choice_name(choice: impl ValueEnum) -> Option<String> {
     Some(choice.to_possible_value()?.get_name().to_owned())
 }
 
-fn is_same(one: &str, other: &str) -> bool {
-    one.trim().to_lowercase() == other.trim().to_lowercase()
+fn is_same(left: &str, other: &str) -> bool {
+    left.trim().to_lowercase() == other.trim().to_lowercase()
 }
 
 impl Options {

@@ -220,10 +220,10 @@ mod tests {
     #[test]
     fn written_rows_are_read_back_across_windows() {
         let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(60);
-        let pieces = [",", "\"", "\n", "\r", " ", "=", "€", "abcdefghijklmnop"];
+        let fragments = [",", "\"", "\n", "\r", " ", "=", "€", "abcdefghijklmnop"];
         let mut cell = || -> String {
             (0..rng.random_range(0..8))
-                .map(|_| *pieces.choose(&mut rng).unwrap())
+                .map(|_| *fragments.choose(&mut rng).unwrap())
                 .collect()
         };
         let rows: Vec<_> = (0..40_000).map(|_| [cell(), cell(), cell()]).collect();

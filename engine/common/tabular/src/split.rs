@@ -210,10 +210,10 @@ struct Quoted {
     end: usize,
 }
 
-/// Returns the offset of the next `wanted`, CR or LF, or the length if there is none. Compares eight bytes at a time,
+/// Returns the offset of the next `needle`, CR or LF, or the length if there is none. Compares eight bytes at a time,
 /// because cells are too short to amortize a call to `memchr`.
 #[inline(always)]
-fn find(bytes: &[u8], mut at: usize, wanted: u8) -> usize {
+fn find(bytes: &[u8], mut at: usize, needle: u8) -> usize {
     const ONES: u64 = u64::from_ne_bytes([1; 8]);
     while let Some(chunk) = bytes[at..].first_chunk::<8>() {
         let word = u64::from_le_bytes(*chunk);
@@ -221,7 +221,7 @@ fn find(bytes: &[u8], mut at: usize, wanted: u8) -> usize {
             let difference = word ^ ONES.wrapping_mul(u64::from(byte));
             difference.wrapping_sub(ONES) & !difference
         };
-        let found = (matches(wanted) | matches(b'\n') | matches(b'\r')) & (ONES << 7);
+        let found = (matches(needle) | matches(b'\n') | matches(b'\r')) & (ONES << 7);
         if found != 0 {
             return at + found.trailing_zeros() as usize / 8;
         }
@@ -229,7 +229,7 @@ fn find(bytes: &[u8], mut at: usize, wanted: u8) -> usize {
     }
     let rest = bytes[at..]
         .iter()
-        .position(|byte| [wanted, b'\n', b'\r'].contains(byte));
+        .position(|byte| [needle, b'\n', b'\r'].contains(byte));
     rest.map_or(bytes.len(), |length| at + length)
 }
 

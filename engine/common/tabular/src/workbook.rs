@@ -112,7 +112,7 @@ fn choose_sheet(
 fn for_each_cell(
     workbook: &mut Workbook<'_>,
     sheet: &str,
-    mut each: impl FnMut((u32, u32), &DataRef<'_>) -> Result<(), Error>,
+    mut visit: impl FnMut((u32, u32), &DataRef<'_>) -> Result<(), Error>,
 ) -> Result<(), Error> {
     let mut cells = workbook.worksheet_cells_reader(sheet).map_err(corrupt)?;
     while let Some(cell) = cells.next_cell().map_err(corrupt)? {
@@ -122,7 +122,7 @@ fn for_each_cell(
             _ if cell.get_position().1 >= MAX_COLUMNS => {
                 return Err(corrupt("a cell is beyond the last column"));
             }
-            value => each(cell.get_position(), value)?,
+            value => visit(cell.get_position(), value)?,
         }
     }
     Ok(())

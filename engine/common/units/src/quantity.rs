@@ -69,7 +69,7 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
 pub fn parse_bytes(text: &str) -> Result<u64, String> {
     let (number, unit) = split(text);
     let bytes = |scale: u64| match number.parse::<u64>() {
-        Ok(whole) => whole.checked_mul(scale),
+        Ok(integer) => integer.checked_mul(scale),
         Err(_) => Some(number.parse::<f64>().ok()? * scale as f64)
             .filter(|bytes| *bytes < 1e18)
             .map(|bytes| bytes as u64),

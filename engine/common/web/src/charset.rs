@@ -295,8 +295,8 @@ impl Iterator for Attributes<'_> {
 }
 
 impl Attributes<'_> {
-    fn skip(&mut self, what: impl Fn(u8) -> bool) {
-        let end = self.rest.iter().position(|byte| !what(*byte));
+    fn skip(&mut self, predicate: impl Fn(u8) -> bool) {
+        let end = self.rest.iter().position(|byte| !predicate(*byte));
         self.rest = end.map_or(&[], |at| &self.rest[at..]);
     }
 

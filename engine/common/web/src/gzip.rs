@@ -26,11 +26,11 @@ pub fn unzipped(bytes: &[u8], max: u64) -> (Cow<'_, [u8]>, bool) {
     }
     let mut text = Vec::new();
     // The output before the corruption is kept.
-    let is_damaged = MultiGzDecoder::new(bytes)
+    let is_corrupt = MultiGzDecoder::new(bytes)
         .take(max)
         .read_to_end(&mut text)
         .is_err();
-    let is_cut = is_damaged || text.len() as u64 == max;
+    let is_cut = is_corrupt || text.len() as u64 == max;
     (Cow::Owned(text), is_cut)
 }
 

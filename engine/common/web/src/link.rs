@@ -185,7 +185,7 @@ impl Draft {
         // An overlong reference is classified immediately and not stored.
         let is_too_long = reference.len() > limits.url_bytes;
         let long = (raw.len() < reference.len() && !is_too_long).then(|| reference.into());
-        let verdict = is_too_long.then(|| urls::judge_long(reference, limits.url_bytes));
+        let verdict = is_too_long.then(|| urls::classify_long(reference, limits.url_bytes));
         Draft {
             link: Link {
                 ordinal: 0,
@@ -235,11 +235,11 @@ impl Draft {
     }
 
     /// Appends to the link text.
-    pub fn push_text(&mut self, piece: &str, limits: &Limits) {
+    pub fn push_text(&mut self, chunk: &str, limits: &Limits) {
         text::push_collapsed(
             &mut self.link.text,
             &mut self.text_chars,
-            piece,
+            chunk,
             limits.text_chars,
         );
     }

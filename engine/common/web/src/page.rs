@@ -163,7 +163,7 @@ fn parse_as(page: Page, html: &str, document: &Url, options: &Options, syntax: S
 }
 
 /// The 1-based line and column of a tag.
-type Place = (u32, u32);
+type Position = (u32, u32);
 
 /// The results shared by a page and its nested `srcdoc` documents.
 struct Sink<'l> {
@@ -190,7 +190,7 @@ struct Base {
 
 impl Sink<'_> {
     /// Adds a link. Returns `None` if the limit is reached.
-    fn add(&mut self, document: u32, place: Place, mut draft: Draft) -> Option<usize> {
+    fn add(&mut self, document: u32, position: Position, mut draft: Draft) -> Option<usize> {
         if self.drafts.len() >= self.limits.links {
             let limit = self.limits.links;
             self.problems
@@ -199,7 +199,7 @@ impl Sink<'_> {
         }
         let at = self.drafts.len();
         draft.link.ordinal = at as u32;
-        (draft.link.line, draft.link.column) = place;
+        (draft.link.line, draft.link.column) = position;
         self.drafts.push((document, draft));
         Some(at)
     }

@@ -185,8 +185,8 @@ pub fn parse_xml(xml: &str, document: &Url, limits: &Limits) -> Sitemap {
             }
             Ok(Event::Comment(_) | Event::Decl(_) | Event::PI(_) | Event::DocType(_)) => true,
             Err(error) => {
-                let place = usize::try_from(reader.error_position()).unwrap_or(usize::MAX);
-                collector.malformed(place.max(start), error.to_string());
+                let offset = usize::try_from(reader.error_position()).unwrap_or(usize::MAX);
+                collector.malformed(offset.max(start), error.to_string());
                 false
             }
         };
@@ -344,9 +344,9 @@ impl<'a> Collector<'a> {
         }
     }
 
-    fn push(&mut self, piece: &str) {
-        let room = TEXT_LIMIT_BYTES.saturating_sub(self.text.len());
-        self.text.push_str(text::prefix(piece, room));
+    fn push(&mut self, chunk: &str) {
+        let remaining = TEXT_LIMIT_BYTES.saturating_sub(self.text.len());
+        self.text.push_str(text::prefix(chunk, remaining));
     }
 
     /// Handles an end tag.

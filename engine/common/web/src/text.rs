@@ -79,10 +79,10 @@ pub fn trim(text: &str) -> &str {
     text.trim_matches(|c: char| c.is_ascii() && is_space(c as u8))
 }
 
-/// Appends `piece` to `out`, collapsing whitespace runs and dropping leading whitespace, until `out` has `limit`
+/// Appends `chunk` to `out`, collapsing whitespace runs and dropping leading whitespace, until `out` has `limit`
 /// characters. `chars` tracks the count. The caller must trim a trailing space.
-pub fn push_collapsed(out: &mut String, chars: &mut usize, piece: &str, limit: usize) {
-    for c in piece.chars() {
+pub fn push_collapsed(out: &mut String, chars: &mut usize, chunk: &str, limit: usize) {
+    for c in chunk.chars() {
         if *chars >= limit {
             return;
         }
@@ -166,8 +166,8 @@ mod tests {
     #[test]
     fn white_space_collapses_within_a_limit() {
         let (mut out, mut chars) = (String::new(), 0);
-        for piece in ["  a", " \n", "\tb", "c  d"] {
-            push_collapsed(&mut out, &mut chars, piece, 6);
+        for chunk in ["  a", " \n", "\tb", "c  d"] {
+            push_collapsed(&mut out, &mut chars, chunk, 6);
         }
         assert_eq!(out, "a bc d");
         push_collapsed(&mut out, &mut chars, "x", 6);

@@ -262,13 +262,16 @@ mod tests {
         check_shape(&deep(MAX_SEGMENTS), None);
         check_shape(&deep(MAX_SEGMENTS + 1), Some(Trap::DeepPath));
         check_shape(&"/a".repeat(1_000), Some(Trap::DeepPath));
-        let many = |count: usize| format!("/?{}", "a=1&".repeat(count));
-        check_shape(&many(MAX_PARAMETERS), None);
-        check_shape(&many(MAX_PARAMETERS + 1), Some(Trap::ManyParameters));
+        let with_parameters = |count: usize| format!("/?{}", "a=1&".repeat(count));
+        check_shape(&with_parameters(MAX_PARAMETERS), None);
+        check_shape(
+            &with_parameters(MAX_PARAMETERS + 1),
+            Some(Trap::ManyParameters),
+        );
     }
 
     #[test]
-    fn what_has_a_date_is_told_without_it() {
+    fn a_url_with_a_date_is_reported_without_it() {
         let check = |path: &str, expected: Option<&str>| {
             assert_eq!(without_dates(&url(path)).as_deref(), expected, "{path}");
         };

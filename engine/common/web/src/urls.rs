@@ -200,7 +200,7 @@ pub(crate) fn resolve_in(
     let reference = trim(reference);
     match scheme_of(reference) {
         Some(scheme) if scheme.is_opaque() => Ok(Target::Other(scheme)),
-        _ if reference.len() > url_bytes => judge_long(reference, url_bytes),
+        _ if reference.len() > url_bytes => classify_long(reference, url_bytes),
         _ if encoding == UTF_8 || reference.is_ascii() => Ok(Target::of(base.join(reference)?)),
         _ => {
             let encode: &dyn Fn(&str) -> Cow<'_, [u8]> = &|query| encoding.encode(query).0;
@@ -212,7 +212,7 @@ pub(crate) fn resolve_in(
 }
 
 /// Classifies a reference that exceeds the length limit.
-pub(crate) fn judge_long(reference: &str, url_bytes: usize) -> Result<Target, UrlProblem> {
+pub(crate) fn classify_long(reference: &str, url_bytes: usize) -> Result<Target, UrlProblem> {
     match scheme_of(trim(reference)) {
         Some(scheme) if scheme.is_opaque() => Ok(Target::Other(scheme)),
         _ => Err(UrlProblem::TooLong {
@@ -234,7 +234,7 @@ pub fn parse(absolute: &str, url_bytes: usize) -> Result<Target, UrlProblem> {
     }
     match scheme_of(absolute) {
         Some(scheme) if scheme.is_opaque() => Ok(Target::Other(scheme)),
-        _ if absolute.len() > url_bytes => judge_long(absolute, url_bytes),
+        _ if absolute.len() > url_bytes => classify_long(absolute, url_bytes),
         _ => Ok(Target::of(Url::parse(absolute)?)),
     }
 }
@@ -346,14 +346,18 @@ pub fn canonical(url: &Url, ignored: &[String]) -> String {
     if let Some(session) = url.path().to_ascii_lowercase().find(";jsessionid=") {
         plain.set_path(&url.path()[..session]);
     }
-    let is_kept = |pair: &&str| {
+    let is_retained = |pair: &&str| {
         let name = pair.split('=').next().unwrap_or_default();
         let name = name.to_ascii_lowercase();
         let is_noise = name.starts_with("utm_") || NOISE.contains(&name.as_str());
-        !pair.is_empty() && !is_noise && !ignored.iter().any(|one| one.eq_ignore_ascii_case(&name))
+        !pair.is_empty()
+            && !is_noise
+            && !ignored
+                .iter()
+                .any(|parameter| parameter.eq_ignore_ascii_case(&name))
     };
     let pairs = url.query().unwrap_or_default().split('&');
-    let query = pairs.filter(is_kept).collect::<Vec<_>>().join("&");
+    let query = pairs.filter(is_retained).collect::<Vec<_>>().join("&");
     plain.set_query(Some(query.as_str()).filter(|query| !query.is_empty()));
     key(&plain).into_string()
 }

@@ -38,15 +38,15 @@ pub fn sha1(bytes: &[u8]) -> String {
 
 /// Verifies bytes against a base32 or hexadecimal digest. A digest with an unknown algorithm passes.
 fn matches(digest: &str, bytes: &[u8]) -> bool {
-    let (algorithm, given) = digest.split_once(':').unwrap_or_default();
+    let (algorithm, expected) = digest.split_once(':').unwrap_or_default();
     let hash = match algorithm.to_ascii_lowercase().as_str() {
         "sha1" | "sha-1" => Sha1::digest(bytes).to_vec(),
         "sha256" | "sha-256" => Sha256::digest(bytes).to_vec(),
         _ => return true,
     };
     let is_it = |written: String| {
-        let [written, given] = [&written, given].map(|text| text.trim_end_matches('='));
-        written.eq_ignore_ascii_case(given)
+        let [written, expected] = [&written, expected].map(|text| text.trim_end_matches('='));
+        written.eq_ignore_ascii_case(expected)
     };
     is_it(BASE32.encode(&hash)) || is_it(HEXLOWER.encode(&hash))
 }

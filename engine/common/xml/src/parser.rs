@@ -229,7 +229,7 @@ impl<'s> Parser<'s> {
     /// Skips a document type declaration that declares nothing. An external DTD is never read.
     fn doctype(&mut self) -> Parsed {
         self.scanner.skip_space();
-        if self.scanner.name()?.whole.eq_ignore_ascii_case("html") {
+        if self.scanner.name()?.full.eq_ignore_ascii_case("html") {
             return Err(ErrorKind::Html);
         }
         // A document has at most one.
@@ -268,7 +268,7 @@ impl<'s> Parser<'s> {
         let first_attribute = self.document.attributes.len() as u32;
         let open = Open {
             id: id as u32,
-            name: name.whole,
+            name: name.full,
             outer_bindings: self.bindings.len(),
             outer_values: self.document.values.len(),
             text_start: self.document.text.len(),
@@ -316,7 +316,7 @@ impl<'s> Parser<'s> {
             }
         }
         self.scanner.at = start;
-        let found = self.scanner.name()?.whole;
+        let found = self.scanner.name()?.full;
         Err(malformed(if found == name {
             format!("</{} is missing its \">\"", excerpt(name))
         } else {
@@ -379,7 +379,7 @@ impl<'s> Parser<'s> {
             ("", "xmlns") => "",
             ("xmlns", prefix) => prefix,
             _ => {
-                let name = offset..offset + name.whole.len() as u32;
+                let name = offset..offset + name.full.len() as u32;
                 self.document.attributes.push(Attribute { name, value });
                 return Ok(());
             }
@@ -417,11 +417,11 @@ impl<'s> Parser<'s> {
             let is_repeated = self.attribute_names[..index]
                 .iter()
                 .any(|(other, other_uri)| {
-                    other.whole == name.whole
+                    other.full == name.full
                         || (uri.is_some() && other_uri == uri && other.local == name.local)
                 });
             if is_repeated {
-                let name = excerpt(name.whole);
+                let name = excerpt(name.full);
                 return Err(malformed(format!("the attribute {name} occurs twice")));
             }
         }
@@ -451,9 +451,9 @@ impl<'s> Parser<'s> {
 }
 
 #[inline]
-fn limit(count: usize, max: usize, things: &'static str) -> Parsed {
+fn limit(count: usize, max: usize, unit: &'static str) -> Parsed {
     if count > max {
-        return Err(ErrorKind::Limit(max, things));
+        return Err(ErrorKind::Limit(max, unit));
     }
     Ok(())
 }

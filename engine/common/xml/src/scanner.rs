@@ -18,7 +18,7 @@ const IS_NAME_BYTE: [bool; 256] = {
 /// A name as written.
 #[derive(Clone, Copy)]
 pub(crate) struct QualifiedName<'s> {
-    pub whole: &'s str,
+    pub full: &'s str,
     pub prefix: &'s str,
     pub local: &'s str,
 }
@@ -73,7 +73,7 @@ impl<'s> Scanner<'s> {
     /// Skips a processing instruction or the XML declaration, after its `<?`.
     #[cold]
     fn instruction(&mut self) -> Parsed {
-        if self.lenient || !self.name()?.whole.eq_ignore_ascii_case("xml") {
+        if self.lenient || !self.name()?.full.eq_ignore_ascii_case("xml") {
             return self.until("?>", "a processing instruction").map(drop);
         }
 
@@ -81,7 +81,7 @@ impl<'s> Scanner<'s> {
         let is_first = self.source[..self.at].trim_ascii_start() == "<?xml";
         let mut names = Vec::new();
         while self.skip_space() && self.peek() != Some(b'?') && names.len() < 3 {
-            names.push(self.attribute(&mut String::new())?.whole);
+            names.push(self.attribute(&mut String::new())?.full);
         }
         let is_valid = matches!(
             names[..],
@@ -216,9 +216,9 @@ impl<'s> Scanner<'s> {
         } else {
             ("", first)
         };
-        let whole = &self.source[start..self.at];
+        let full = &self.source[start..self.at];
         Ok(QualifiedName {
-            whole,
+            full,
             prefix,
             local,
         })

@@ -33,7 +33,7 @@ fn a_tree_has_names_attributes_and_text() {
     let root = document.root();
     let names: Vec<_> = root
         .descendants()
-        .map(|it| (it.namespace(), it.name()))
+        .map(|element| (element.namespace(), element.name()))
         .collect();
 
     assert_eq!(names, [("urn:a", "a"), ("urn:p", "b"), ("", "é")]);
@@ -93,7 +93,7 @@ fn malformed_documents_are_rejected_with_position_and_cause() {
 
 #[test]
 fn only_one_empty_doctype_can_be_allowed() {
-    let options = strict_with(|it| it.allow_empty_doctype = true);
+    let options = strict_with(|options| options.allow_empty_doctype = true);
     let kind = |text| parse(text, options).err().map(|error| error.kind);
 
     assert_eq!(kind("<!DOCTYPE a SYSTEM 'a.dtd'><a/>"), None);
@@ -114,11 +114,11 @@ fn each_limit_is_exact() {
 
     let text = "<a><bc>1234</bc><bc/></a>";
     let limits: [(Field, usize); _] = [
-        (|it| &mut it.max_depth, 2),
-        (|it| &mut it.max_elements, 3),
-        (|it| &mut it.max_children, 2),
-        (|it| &mut it.max_name, 2),
-        (|it| &mut it.max_text, 4),
+        (|options| &mut options.max_depth, 2),
+        (|options| &mut options.max_elements, 3),
+        (|options| &mut options.max_children, 2),
+        (|options| &mut options.max_name, 2),
+        (|options| &mut options.max_text, 4),
     ];
     for (field, needed) in limits {
         let mut options = Options::STRICT;
@@ -136,17 +136,17 @@ fn each_limit_is_exact() {
 
 #[test]
 fn a_lenient_parser_streams_what_banks_send() {
-    let options = strict_with(|it| (it.lenient, it.max_elements) = (true, 2));
+    let options = strict_with(|item| (item.lenient, item.max_elements) = (true, 2));
     let text = "<h/><?xml?><p:a>\n<b c='1' d>\u{1}</b>\n<b c='2'>y</b></p:a>";
     let mut parser = Parser::new(text, options).unwrap();
     let mut seen = Vec::new();
-    while let Some(it) = parser.next_element().unwrap() {
+    while let Some(item) = parser.next_element().unwrap() {
         seen.push(format!(
             "{}{} {:?} {}",
-            it.name(),
-            it.position(),
-            it.attribute("c"),
-            it.text()
+            item.name(),
+            item.position(),
+            item.attribute("c"),
+            item.text()
         ));
         parser.discard();
     }
@@ -196,14 +196,14 @@ proptest! {
             text.replace_range(at..text.floor_char_boundary(at + removed), inserted);
         }
 
-        let _ = parse(&text, strict_with(|it| it.lenient = true));
+        let _ = parse(&text, strict_with(|item| item.lenient = true));
         match (parse(&text, Options::STRICT), roxmltree::Document::parse(&text)) {
             (Ok(ours), Ok(theirs)) => {
-                let elements = theirs.descendants().filter(|it| it.is_element());
-                let expected = elements.map(|it| (it.tag_name().name(), it.attributes().map(|it| it.value()).collect::<Vec<_>>()));
-                let found = ours.root().descendants().map(|it| (it.name(), it.attributes().map(|it| it.1).collect::<Vec<_>>()));
+                let elements = theirs.descendants().filter(|item| item.is_element());
+                let expected = elements.map(|item| (item.tag_name().name(), item.attributes().map(|item| item.value()).collect::<Vec<_>>()));
+                let found = ours.root().descendants().map(|item| (item.name(), item.attributes().map(|item| item.1).collect::<Vec<_>>()));
                 prop_assert_eq!(found.collect::<Vec<_>>(), expected.collect::<Vec<_>>());
-                let texts = theirs.descendants().filter(|it| it.is_text()).filter_map(|it| it.text());
+                let texts = theirs.descendants().filter(|item| item.is_text()).filter_map(|item| item.text());
                 prop_assert_eq!(ours.root().text(), texts.collect::<String>());
             }
             (Ok(_), Err(error)) => prop_assert!(false, "{text}: {error}"),

@@ -142,10 +142,10 @@ async fn sleeps_run_beside_each_other(site: Site) {
     for sleeper in sleepers {
         site.within_timeout(sleeper).await;
     }
-    let took = site.host.now().since(before);
+    let elapsed = site.host.now().since(before);
     assert!(
-        took >= TICK * 6 && took < TICK * 4 * SLEEPERS,
-        "timers of different tasks run concurrently: {took:?}"
+        elapsed >= TICK * 6 && elapsed < TICK * 4 * SLEEPERS,
+        "timers of different tasks run concurrently: {elapsed:?}"
     );
 }
 

@@ -14,7 +14,7 @@ table! { "datagrams":
     a_datagram_arrives_with_its_senders_address,
     a_datagram_is_cut_to_the_buffer,
     datagrams_arrive_one_by_one,
-    the_largest_datagram_arrives_and_a_larger_one_is_refused,
+    the_largest_datagram_arrives_and_a_larger_one_is_rejected,
     a_datagram_to_nobody_harms_nobody,
     a_bound_address_is_in_use_until_it_is_dropped,
     a_dropped_receive_leaves_the_socket_working,
@@ -120,14 +120,14 @@ async fn datagrams_arrive_one_by_one(site: Site) {
             .expect("receive");
         let datagram = &buffer[..len];
         assert!(
-            sent.iter().any(|one| one == datagram),
+            sent.iter().any(|candidate| candidate == datagram),
             "send_to: each datagram arrives separately and intact: {datagram:?}"
         );
         missing.remove(datagram);
     }
 }
 
-async fn the_largest_datagram_arrives_and_a_larger_one_is_refused(site: Site) {
+async fn the_largest_datagram_arrives_and_a_larger_one_is_rejected(site: Site) {
     const LARGEST: usize = 65_507;
     let socket = site.host.network.bind(site.any_port()).await.expect("bind");
     let largest = pattern_from(0, LARGEST);

@@ -5,7 +5,7 @@ use crate::{Disk, Entry, FileId, OpenMode, read_file, write_all_at};
 use std::{io, path::Path};
 
 table! { "disk":
-    modes_open_what_they_say,
+    modes_open_as_documented,
     a_file_opened_for_reading_is_not_written,
     a_rename_replaces_in_one_step,
     a_rename_crosses_directories,
@@ -14,7 +14,7 @@ table! { "disk":
     directories_are_made_with_their_parents,
     a_path_is_described,
     paths_do_not_climb,
-    a_lock_is_held_until_its_file_is_closed,
+    a_lock_lasts_until_its_file_is_closed,
     a_lock_does_not_touch_the_file,
     a_closed_file_is_gone_and_its_number_too,
     a_file_is_open_for_every_job,
@@ -68,7 +68,7 @@ async fn a_path_is_described(site: Site) {
     .await;
 }
 
-async fn modes_open_what_they_say(site: Site) {
+async fn modes_open_as_documented(site: Site) {
     use OpenMode::{Create, CreateNew, Read, Write};
     with_directory(site, "modes", |disk, directory| {
         let path = &directory.join("file");
@@ -80,13 +80,13 @@ async fn modes_open_what_they_say(site: Site) {
             disk.list(directory).expect("list").is_empty(),
             "Read and Write do not create the file"
         );
-        let made = disk.open(path, Create).expect("Create: makes it");
+        let created = disk.open(path, Create).expect("Create: makes it");
         assert_eq!(
-            disk.len(made).expect("len"),
+            disk.len(created).expect("len"),
             0,
             "Create: the new file is empty"
         );
-        write_all_at(disk, made, 0, b"kept").expect("Create: for writing");
+        write_all_at(disk, created, 0, b"kept").expect("Create: for writing");
         let opened = disk.open(path, CreateNew);
         assert_kind(
             opened,
@@ -116,7 +116,7 @@ async fn modes_open_what_they_say(site: Site) {
             disk.open(directory, mode)
                 .expect_err("open: a directory is not a file");
         }
-        disk.close(made);
+        disk.close(created);
         disk.close(fresh);
     })
     .await;
@@ -300,36 +300,48 @@ async fn paths_do_not_climb(site: Site) {
     with_directory(site, "climb", |disk, directory| {
         let up = &directory.join("../climb/file");
         let contract = "a path with `..` is InvalidInput";
-        let refused = io::ErrorKind::InvalidInput;
-        assert_kind(disk.open(up, OpenMode::Create), refused, contract);
-        assert_kind(disk.lock(up), refused, contract);
-        assert_kind(disk.create_dir(up), refused, contract);
-        assert_kind(disk.remove(up), refused, contract);
-        assert_kind(disk.list(&directory.join("..")), refused, contract);
-        assert_kind(disk.sync_dir(&directory.join("..")), refused, contract);
+        let invalid_input = io::ErrorKind::InvalidInput;
+        assert_kind(disk.open(up, OpenMode::Create), invalid_input, contract);
+        assert_kind(disk.lock(up), invalid_input, contract);
+        assert_kind(disk.create_dir(up), invalid_input, contract);
+        assert_kind(disk.remove(up), invalid_input, contract);
+        assert_kind(disk.list(&directory.join("..")), invalid_input, contract);
+        assert_kind(
+            disk.sync_dir(&directory.join("..")),
+            invalid_input,
+            contract,
+        );
         let file = write(disk, &directory.join("here"), b"");
         disk.close(file);
-        assert_kind(disk.rename(&directory.join("here"), up), refused, contract);
-        assert_kind(disk.rename(up, &directory.join("here")), refused, contract);
+        assert_kind(
+            disk.rename(&directory.join("here"), up),
+            invalid_input,
+            contract,
+        );
+        assert_kind(
+            disk.rename(up, &directory.join("here")),
+            invalid_input,
+            contract,
+        );
         assert_eq!(disk.list(directory).expect("list"), ["here"]);
     })
     .await;
 }
 
-async fn a_lock_is_held_until_its_file_is_closed(site: Site) {
+async fn a_lock_lasts_until_its_file_is_closed(site: Site) {
     let directory = site.directory("lock").await;
     let path = directory.join("lock");
     let first = path.clone();
-    let held = site
+    let locked = site
         .host
         .blocking(move |disk| disk.lock(&first))
         .await
         .expect("lock: creates the file when needed");
     for _ in 0..2 {
         let second = path.clone();
-        let refused = site.host.blocking(move |disk| disk.lock(&second)).await;
+        let result = site.host.blocking(move |disk| disk.lock(&second)).await;
         let contract = "lock: fails while the lock is held, even by this process";
-        assert_kind(refused, io::ErrorKind::WouldBlock, contract);
+        assert_kind(result, io::ErrorKind::WouldBlock, contract);
     }
     site.host
         .blocking(move |disk| {
@@ -340,11 +352,11 @@ async fn a_lock_is_held_until_its_file_is_closed(site: Site) {
             assert_kind(still, io::ErrorKind::WouldBlock, contract);
             disk.lock(&directory.join("another"))
                 .expect("lock: another file is another lock");
-            disk.close(held);
+            disk.close(locked);
             let again = disk
                 .lock(&path)
                 .expect("close: gives up a lock that was taken");
-            assert_ne!(again, held, "file ids are not reused");
+            assert_ne!(again, locked, "file ids are not reused");
             disk.close(again);
         })
         .await;

@@ -24,11 +24,11 @@ async fn every_generator_is_fresh(site: Site) {
 
 async fn a_generator_is_usable_anywhere(site: Site) {
     let host = site.host.clone();
-    let here = site.host.rng("conformance").next_u64();
-    let there = super::on(
+    let local = site.host.rng("conformance").next_u64();
+    let spawned = super::on(
         &site.host,
         async move { host.rng("conformance").next_u64() },
     )
     .await;
-    assert_ne!(here, there, "rng: a fresh generator for each call");
+    assert_ne!(local, spawned, "rng: a fresh generator for each call");
 }

@@ -88,9 +88,9 @@ impl Site {
     /// Creates a private directory for one check on the host under test.
     async fn directory(&self, check: &str) -> PathBuf {
         let path = PathBuf::from("conformance").join(check);
-        let made = path.clone();
+        let target = path.clone();
         self.host
-            .blocking(move |disk| disk.create_dir(&made))
+            .blocking(move |disk| disk.create_dir(&target))
             .await
             .expect("create_dir: makes a directory and its parents");
         path

@@ -267,11 +267,11 @@ async fn shutdown_ends_one_direction_only(site: Site) {
         .await;
     stream.write_all(b"question").await.expect("write");
     stream.shutdown().await.expect("shutdown");
-    let mut answer = Vec::new();
-    site.within_timeout(stream.read_to_end(&mut answer))
+    let mut response = Vec::new();
+    site.within_timeout(stream.read_to_end(&mut response))
         .await
         .expect("the other direction still works");
-    assert_eq!(answer, b"answer after the end of the question");
+    assert_eq!(response, b"answer after the end of the question");
     for _ in 0..2 {
         let read = stream.read(&mut [0; 10]).await.expect("read");
         assert_eq!(read, 0, "reads keep returning EOF");

@@ -4,7 +4,7 @@ use std::{pin::Pin, task::Poll, time::Duration};
 use tokio::sync::{mpsc, oneshot};
 
 table! { "tasks":
-    a_task_that_returns_says_so_again_and_again,
+    a_task_that_returns_reports_it_repeatedly,
     a_panic_is_reported_and_harms_nobody_else,
     an_aborted_task_ends_and_is_dropped,
     aborting_after_the_end_changes_nothing,
@@ -28,7 +28,7 @@ async fn end_of(site: &Site, mut task: TaskHandle) -> TaskEnd {
     end
 }
 
-async fn a_task_that_returns_says_so_again_and_again(site: Site) {
+async fn a_task_that_returns_reports_it_repeatedly(site: Site) {
     let host = site.host.clone();
     let task = site.host.spawn("conformance returns", async move {
         host.sleep(Duration::from_millis(1)).await;
@@ -52,10 +52,10 @@ async fn a_panic_is_reported_and_harms_nobody_else(site: Site) {
 }
 
 async fn an_aborted_task_ends_and_is_dropped(site: Site) {
-    let (held, dropped) = oneshot::channel::<()>();
+    let (guard, dropped) = oneshot::channel::<()>();
     let (started, running) = oneshot::channel();
     let task = site.host.spawn("conformance aborted", async move {
-        let _held = held;
+        let _guard = guard;
         let _ = started.send(());
         std::future::pending::<()>().await;
     });
@@ -83,9 +83,9 @@ async fn aborting_after_the_end_changes_nothing(site: Site) {
 }
 
 async fn a_task_aborted_at_spawn_ends(site: Site) {
-    let (held, dropped) = oneshot::channel::<()>();
+    let (guard, dropped) = oneshot::channel::<()>();
     let task = site.host.spawn("conformance stillborn", async move {
-        let _held = held;
+        let _guard = guard;
         std::future::pending::<()>().await;
     });
     task.abort();

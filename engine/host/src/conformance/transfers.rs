@@ -10,7 +10,7 @@ use tokio::{
 
 table! { "transfers":
     an_echo_comes_back,
-    bytes_are_read_in_pieces,
+    bytes_are_read_in_chunks,
     a_dropped_read_loses_no_byte,
     a_mebibyte_arrives_in_order,
     both_directions_flow_at_once,
@@ -66,7 +66,7 @@ async fn an_echo_comes_back(site: Site) {
     site.within_timeout(far).await;
 }
 
-async fn bytes_are_read_in_pieces(site: Site) {
+async fn bytes_are_read_in_chunks(site: Site) {
     let (mut stream, far) = site
         .stream(|host, mut stream| async move {
             stream.write_all(b"abcde").await.expect("write");

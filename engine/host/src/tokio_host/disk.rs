@@ -265,14 +265,14 @@ impl Disk for OsDisk {
     fn create_dir(&mut self, path: &Path) -> io::Result<()> {
         let path = self.files.locate(path)?;
         let mut missing = Vec::new();
-        let mut there = path.as_path();
-        while !is_directory(there)? {
-            missing.push(there);
-            there = parent(there).ok_or(io::ErrorKind::NotFound)?;
+        let mut existing = path.as_path();
+        while !is_directory(existing)? {
+            missing.push(existing);
+            existing = parent(existing).ok_or(io::ErrorKind::NotFound)?;
         }
         // The existing directory may have been created by a process that was killed before syncing it. Its ancestors
         // are durable, because each is synced before anything is created below it.
-        if let Some(parent) = parent(there) {
+        if let Some(parent) = parent(existing) {
             self.files
                 .sync_directory(parent)
                 .or_else(ignore_external_directory_error)?;
@@ -284,7 +284,7 @@ impl Disk for OsDisk {
                         return Err(error);
                     }
                 }
-                made => made?,
+                result => result?,
             }
             let parent = parent(directory).ok_or(io::ErrorKind::NotFound)?;
             self.files.sync_directory(parent)?;

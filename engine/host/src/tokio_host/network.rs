@@ -359,7 +359,7 @@ mod tests {
     }
 
     #[test]
-    fn a_resolver_that_cannot_answer_has_not_said_no() {
+    fn a_resolver_that_cannot_respond_has_not_said_no() {
         let prefix = "failed to lookup address information";
         assert!(is_name_not_found(&format!(
             "{prefix}: Name or service not known"

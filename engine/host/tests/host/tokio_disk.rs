@@ -60,8 +60,8 @@ fn locks_exclude_other_hosts_until_the_owner_is_gone() {
     let lock = |host: &Host| with(&runtime, host, |disk| disk.lock(Path::new("lock")));
     let (first, second) = (host(&runtime, root.path()), host(&runtime, root.path()));
     lock(&first).expect("nobody has it");
-    let refused = lock(&second).expect_err("the first host has it");
-    assert_eq!(refused.kind(), io::ErrorKind::WouldBlock);
+    let error = lock(&second).expect_err("the first host has it");
+    assert_eq!(error.kind(), io::ErrorKind::WouldBlock);
     drop(first);
     lock(&second).expect("the owner is gone");
 }

@@ -1,7 +1,7 @@
 //! Decoders for gzip (RFC 1952) and the HTTP deflate coding: zlib (RFC 1950), or raw deflate (RFC 1951), which some
 //! servers send instead.
 
-use super::{CodingError, Flow, PIECE_BYTES, Sink};
+use super::{CHUNK_BYTES, CodingError, Flow, Sink};
 use flate2::{Crc, Decompress, FlushDecompress, Status};
 use std::ops::ControlFlow;
 
@@ -18,7 +18,7 @@ fn inflate(
     input: &[u8],
     sink: &mut Sink<'_>,
 ) -> Result<Inflated, CodingError> {
-    let mut output = [0; PIECE_BYTES];
+    let mut output = [0; CHUNK_BYTES];
     let mut consumed = 0;
     loop {
         let (before_in, before_out) = (inflater.total_in(), inflater.total_out());
@@ -109,9 +109,9 @@ impl Gzip {
                     }
                 }
                 Part::Data(inflater, crc) => {
-                    let inflated = inflate(inflater, "gzip", input, &mut |piece| {
-                        crc.update(piece);
-                        sink(piece)
+                    let inflated = inflate(inflater, "gzip", input, &mut |chunk| {
+                        crc.update(chunk);
+                        sink(chunk)
                     })?;
                     if inflated.is_stopped {
                         return Ok(ControlFlow::Break(()));
@@ -233,9 +233,9 @@ impl Deflate {
             }
         }
         while !input.is_empty() && !self.is_complete {
-            let (piece, rest) = input.split_at(input.len().min(PIECE_BYTES));
+            let (chunk, rest) = input.split_at(input.len().min(CHUNK_BYTES));
             input = rest;
-            if self.inflate(piece, sink)?.is_break() {
+            if self.inflate(chunk, sink)?.is_break() {
                 return Ok(ControlFlow::Break(()));
             }
         }

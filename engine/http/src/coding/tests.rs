@@ -23,10 +23,10 @@ fn decode(
 ) -> Result<Vec<u8>, CodingError> {
     let mut decoder = decoder(codings)?;
     let mut out = Vec::new();
-    for piece in body.chunks(step) {
-        let flow = decoder.push(piece, &mut |piece| {
-            assert!(piece.len() <= PIECE_BYTES.max(step));
-            out.extend_from_slice(piece);
+    for chunk in body.chunks(step) {
+        let flow = decoder.push(chunk, &mut |chunk| {
+            assert!(chunk.len() <= CHUNK_BYTES.max(step));
+            out.extend_from_slice(chunk);
             match out.len() > limit {
                 true => ControlFlow::Break(()),
                 false => ControlFlow::Continue(()),
@@ -151,7 +151,7 @@ fn nothing_at_all_is_an_empty_body_in_any_coding() {
 }
 
 #[test]
-fn what_is_cut_or_damaged_is_said_to_be() {
+fn what_is_cut_or_corrupt_is_said_to_be() {
     let text = text();
     for (codings, body) in [
         ("gzip", gzip(&text)),
@@ -165,10 +165,10 @@ fn what_is_cut_or_damaged_is_said_to_be() {
             assert!(matches!(error, CodingError::Invalid { .. }), "{error}");
         }
     }
-    let mut wrong = gzip(&text);
-    let at = wrong.len() - 6;
-    wrong[at] ^= 1;
-    let error = decode("gzip", &wrong, 512, usize::MAX).expect_err("a wrong checksum");
+    let mut corrupted = gzip(&text);
+    let at = corrupted.len() - 6;
+    corrupted[at] ^= 1;
+    let error = decode("gzip", &corrupted, 512, usize::MAX).expect_err("a wrong checksum");
     assert!(error.to_string().contains("checksum"), "{error}");
     for codings in ["gzip", "br", "zstd", "deflate"] {
         let page = b"<!doctype html><title>not compressed at all</title>";
@@ -177,7 +177,7 @@ fn what_is_cut_or_damaged_is_said_to_be() {
 }
 
 #[test]
-fn unknown_and_too_many_codings_are_refused() {
+fn unknown_and_too_many_codings_are_rejected() {
     assert!(decoder("gzip, gzip, gzip, gzip").is_ok());
     for codings in ["compress", "gzip, snappy", "br,br,br,br,br"] {
         let error = decoder(codings).map(drop).expect_err(codings);
@@ -205,14 +205,14 @@ fn bombs_are_stopped_where_the_sink_says() {
     ] {
         let out = decode(codings, &body, 64 << 10, LIMIT).expect(codings);
         assert!(
-            out.len() > LIMIT && out.len() <= LIMIT + PIECE_BYTES,
+            out.len() > LIMIT && out.len() <= LIMIT + CHUNK_BYTES,
             "{codings}"
         );
     }
 }
 
 #[test]
-fn windows_beyond_the_bound_are_refused() {
+fn windows_beyond_the_bound_are_rejected() {
     // zstd: a window of 16 MiB. br: the large windows that are no part of RFC 7932.
     let zstd_window = [0x28, 0xb5, 0x2f, 0xfd, 0, 0x70, 1, 0, 0];
     assert!(decode("zstd", &zstd_window, 100, 100).is_err());
@@ -234,7 +234,7 @@ proptest! {
     }
 
     #[test]
-    fn damage_never_panics(
+    fn corruption_never_panics(
         which in 0usize..5,
         flips in proptest::collection::vec((any::<usize>(), 1u8..), 1..8),
         step in 1usize..5_000,

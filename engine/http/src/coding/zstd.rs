@@ -1,6 +1,6 @@
 //! A Zstandard decoder (RFC 8878) with the window limit for HTTP (RFC 9659).
 
-use super::{CodingError, Flow, PIECE_BYTES, Sink};
+use super::{CHUNK_BYTES, CodingError, Flow, Sink};
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 use std::{io::Read, ops::ControlFlow};
 
@@ -51,9 +51,9 @@ impl Zstd {
     pub fn push(&mut self, mut input: &[u8], sink: &mut Sink<'_>) -> Flow {
         // Process the input in chunks, so that the buffer stays smaller than one block plus one chunk.
         loop {
-            let (piece, rest) = input.split_at(input.len().min(PIECE_BYTES));
+            let (chunk, rest) = input.split_at(input.len().min(CHUNK_BYTES));
             input = rest;
-            self.waiting.extend_from_slice(piece);
+            self.waiting.extend_from_slice(chunk);
             let mut waiting = std::mem::take(&mut self.waiting);
             let mut at = 0;
             while let Some(len) = self.next_len(&waiting[at..])? {
@@ -115,7 +115,7 @@ impl Zstd {
             .decoder
             .decode_blocks(block, BlockDecodingStrategy::UptoBlocks(1))
             .map_err(|error| CodingError::invalid("zstd", error))?;
-        let mut output = [0; PIECE_BYTES];
+        let mut output = [0; CHUNK_BYTES];
         loop {
             let len = self
                 .decoder

@@ -83,7 +83,7 @@ impl From<rustls::Error> for TlsError {
             rustls::Error::InconsistentKeys(_) => {
                 "the private key does not match the certificate".to_owned()
             }
-            rustls::Error::General(what) if what.contains("private key") => {
+            rustls::Error::General(message) if message.contains("private key") => {
                 return TlsError::Pem {
                     what: PRIVATE_KEY,
                     detail: "it must be RSA with 2048 to 4096 bits, ECDSA on P-256 or P-384, or Ed25519".to_owned(),

@@ -59,7 +59,11 @@ impl ServerCertVerifier for Verifier {
             // webpki has already checked the validity period at this point.
             Error::InvalidCertificate(
                 CertificateError::UnknownIssuer | CertificateError::Other(_),
-            ) if self.trusted.iter().any(|one| one == end_entity) => {
+            ) if self
+                .trusted
+                .iter()
+                .any(|certificate| certificate == end_entity) =>
+            {
                 match verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name) {
                     // Plain `openssl req -x509` adds no names to a certificate. Accept it, because this exact
                     // certificate is trusted.

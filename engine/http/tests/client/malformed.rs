@@ -17,14 +17,14 @@ fn config() -> ClientConfig {
 #[track_caller]
 fn check(bytes: impl Into<Vec<u8>>, expected: Result<&str, &str>) {
     let bytes = bytes.into();
-    let told = String::from_utf8_lossy(&bytes[..bytes.len().min(80)]).into_owned();
+    let excerpt = String::from_utf8_lossy(&bytes[..bytes.len().min(80)]).into_owned();
     let outcome = run(|env| async move {
         let site = env.bytes(bytes).await;
         get(&env.client(config()), site.url("/")).await
     });
     match expected {
-        Ok(body) => assert_eq!(outcome.expect(&told).body, body, "{told}"),
-        Err(name) => assert_eq!(outcome.expect_err(&told).name(), name, "{told}"),
+        Ok(body) => assert_eq!(outcome.expect(&excerpt).body, body, "{excerpt}"),
+        Err(name) => assert_eq!(outcome.expect_err(&excerpt).name(), name, "{excerpt}"),
     }
 }
 
@@ -100,11 +100,11 @@ fn large_heads_are_taken_and_larger_ones_are_not() {
     check(head(64 << 10), Ok("ok"));
     check(head(200 << 10), Ok("ok"));
     check(head(300 << 10), Err("head-too-large"));
-    let one = format!(
+    let single = format!(
         "HTTP/1.1 200 OK\r\nx: {}\r\ncontent-length: 2\r\n\r\nok",
         "y".repeat(70_000)
     );
-    check(one, Ok("ok"));
+    check(single, Ok("ok"));
     let fields = |count: usize| {
         let lines: String = (0..count).map(|n| format!("h{n}: x\r\n")).collect();
         format!("HTTP/1.1 200 OK\r\n{lines}content-length: 2\r\n\r\nok")
@@ -116,13 +116,13 @@ fn large_heads_are_taken_and_larger_ones_are_not() {
 #[test]
 fn large_http2_heads_are_taken_and_larger_ones_are_not() {
     run(|env| async move {
-        let site = env.serve(Spoken::Http2, |asked| {
-            let count: usize = asked.path[1..].parse().expect("a count");
-            let mut answer = Answer::ok("ok");
+        let site = env.serve(Spoken::Http2, |request| {
+            let count: usize = request.path[1..].parse().expect("a count");
+            let mut response = TestResponse::ok("ok");
             for n in 0..count {
-                answer = answer.header(&format!("h{n}"), &"x".repeat(4_000));
+                response = response.header(&format!("h{n}"), &"x".repeat(4_000));
             }
-            answer
+            response
         });
         let site = site.await;
         let config = ClientConfig {
@@ -149,11 +149,11 @@ fn noise_is_never_a_panic_nor_a_hang() {
     ]
     .prop_map(<[u8]>::to_vec);
     let noise = proptest::collection::vec(any::<u8>(), 0..40);
-    let answer = proptest::collection::vec(prop_oneof![3 => valid, 1 => noise], 0..8);
+    let fragments = proptest::collection::vec(prop_oneof![3 => valid, 1 => noise], 0..8);
     run(|env| async move {
         let mut runner = TestRunner::deterministic();
         for _ in 0..300 {
-            let bytes = answer
+            let bytes = fragments
                 .new_tree(&mut runner)
                 .expect("a value")
                 .current()

@@ -13,24 +13,24 @@ use url::Url;
 struct Seen {
     starts: Vec<(Moment, String)>,
     now: usize,
-    most: usize,
+    peak: usize,
 }
 
 async fn watching(env: &TestEnv, takes: Duration) -> (Site, Arc<Mutex<Seen>>) {
     let seen = Arc::new(Mutex::new(Seen::default()));
     let (host, log) = (env.host.clone(), seen.clone());
-    let site = env.serve_slowly(Spoken::Http1, move |asked| {
+    let site = env.serve_slowly(Spoken::Http1, move |request| {
         let (host, log) = (host.clone(), log.clone());
         async move {
             {
                 let mut log = log.lock().expect("no panic");
-                log.starts.push((host.now(), asked.path));
+                log.starts.push((host.now(), request.path));
                 log.now += 1;
-                log.most = log.most.max(log.now);
+                log.peak = log.peak.max(log.now);
             }
             host.sleep(takes).await;
             log.lock().expect("no panic").now -= 1;
-            Answer::ok("x")
+            TestResponse::ok("x")
         }
     });
     (site.await, seen)
@@ -42,7 +42,7 @@ fn starts(seen: &Mutex<Seen>) -> Vec<Moment> {
 }
 
 /// Asks so many times at once and waits for all.
-async fn ask_all(client: &holdfast_http::Client, site: &Site, count: usize) {
+async fn fetch_all(client: &holdfast_http::Client, site: &Site, count: usize) {
     // One task polls them in this order, so they also queue in it.
     let mut all: BoxFuture<'_, ()> = Box::pin(async {});
     for n in 0..count {
@@ -81,11 +81,11 @@ fn requests_of_an_origin_keep_their_distance_and_their_order() {
         // Another origin waits for nothing.
         let (other, _) = watching(&env, MS).await;
         let began = env.host.now();
-        let (one, two) = (client.clone(), other.url("/"));
+        let (cloned, two) = (client.clone(), other.url("/"));
         let quick = env.host.spawn("quick", async move {
-            is_ok(&get(&one, two).await, b"x");
+            is_ok(&get(&cloned, two).await, b"x");
         });
-        ask_all(&client, &site, 6).await;
+        fetch_all(&client, &site, 6).await;
         quick.await;
         check_distances(began, &starts(&seen), &[80; 5]);
         let seen = seen.lock().expect("no panic");
@@ -101,9 +101,9 @@ fn requests_of_an_origin_are_few_at_a_time() {
         let mut config = ClientConfig::default();
         config.limits.max_per_origin = 3;
         let client = env.client(config);
-        ask_all(&client, &site, 12).await;
+        fetch_all(&client, &site, 12).await;
         let seen = seen.lock().expect("no panic");
-        assert_eq!(seen.most, 3);
+        assert_eq!(seen.peak, 3);
         assert_eq!(site.connections(), 3);
     });
 }
@@ -153,7 +153,7 @@ fn a_gap_may_be_set_while_others_wait() {
             same.set_gap(&of, 60 * MS).expect("room");
         });
         let began = env.host.now();
-        ask_all(&client, &site, 4).await;
+        fetch_all(&client, &site, 4).await;
         check_distances(began, &starts(&seen), &[60; 3]);
         assert!(env.host.now().since(began) < Duration::from_secs(10));
     });
@@ -170,8 +170,8 @@ fn a_request_that_is_made_again_keeps_its_distance_too() {
             async move {
                 read_head(&mut stream).await;
                 log.lock().expect("no panic").push(host.now());
-                let answer = b"HTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\nx";
-                stream.write_all(answer).await.expect("it is read");
+                let response = b"HTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\nx";
+                stream.write_all(response).await.expect("it is read");
                 read_head(&mut stream).await;
                 log.lock().expect("no panic").push(host.now());
             }
@@ -246,22 +246,22 @@ fn queues_are_bounded_in_length_and_time() {
         config.limits.max_waiting = 2;
         config.timeouts.queue = 100 * MS;
         let client = env.client(config);
-        let ask = || {
+        let send = || {
             let (client, url) = (client.clone(), site.url("/"));
             let outcome = Arc::new(Mutex::new(None));
-            let told = outcome.clone();
+            let slot = outcome.clone();
             let task = env.host.spawn("client", async move {
-                *told.lock().expect("no panic") = Some(get(&client, url).await);
+                *slot.lock().expect("no panic") = Some(get(&client, url).await);
             });
             (task, outcome)
         };
-        let mut asked = Vec::new();
+        let mut requests = Vec::new();
         for _ in 0..4 {
-            asked.push(ask());
+            requests.push(send());
             env.host.sleep(5 * MS).await;
         }
         let mut outcomes = Vec::new();
-        for (task, outcome) in asked {
+        for (task, outcome) in requests {
             task.await;
             outcomes.push(outcome.lock().expect("no panic").take().expect("an end"));
         }

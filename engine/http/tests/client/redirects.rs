@@ -10,16 +10,16 @@ use url::Url;
 
 /// A site whose paths redirect: `/301/there` answers 301 to `/there`, and anything else answers what was asked.
 async fn site(env: &TestEnv) -> Site {
-    env.serve(Spoken::Http1, |asked| {
-        let mut parts = asked.path[1..].splitn(2, '/');
+    env.serve(Spoken::Http1, |request| {
+        let mut parts = request.path[1..].splitn(2, '/');
         let status = parts.next().and_then(|part| part.parse().ok());
         match (status, parts.next()) {
-            (Some(status), Some(rest)) => Answer::to(status, &format!("/{rest}")),
-            _ => Answer::ok(format!(
+            (Some(status), Some(rest)) => TestResponse::to(status, &format!("/{rest}")),
+            _ => TestResponse::ok(format!(
                 "{} {} {}",
-                asked.method,
-                asked.path,
-                asked.body.len()
+                request.method,
+                request.path,
+                request.body.len()
             )),
         }
     })
@@ -27,13 +27,13 @@ async fn site(env: &TestEnv) -> Site {
 }
 
 #[test]
-fn every_hop_is_told() {
+fn every_hop_is_reported() {
     run(|env| async move {
         let site = site(&env).await;
         let client = env.client(ClientConfig::default());
         let fetched = fetch(&client, site.url("/301/302/303/307/308/end?q#frag")).await;
         is_ok(&fetched.outcome, b"GET /end?q 0");
-        let told: Vec<_> = fetched
+        let hops: Vec<_> = fetched
             .hops
             .iter()
             .map(|hop| (hop.status.as_u16(), hop.is_permanent))
@@ -45,7 +45,7 @@ fn every_hop_is_told() {
             (307, false),
             (308, true),
         ];
-        assert_eq!(told, expected);
+        assert_eq!(hops, expected);
         assert_eq!(fetched.hops[0].location, "/302/303/307/308/end?q");
         // The fragment goes along: RFC 9110, section 10.2.2.
         for hop in &fetched.hops {
@@ -83,13 +83,13 @@ fn methods_change_as_they_should() {
 }
 
 #[test]
-fn what_is_no_redirect_is_an_answer() {
+fn what_is_no_redirect_is_a_response() {
     run(|env| async move {
-        let site = env.serve(Spoken::Http1, |asked| match asked.path.as_str() {
-            "/300" => Answer::to(300, "/x"),
-            "/304" => Answer::to(304, "/x"),
-            "/201" => Answer::to(201, "/x"),
-            _ => Answer::new(302),
+        let site = env.serve(Spoken::Http1, |request| match request.path.as_str() {
+            "/300" => TestResponse::to(300, "/x"),
+            "/304" => TestResponse::to(304, "/x"),
+            "/201" => TestResponse::to(201, "/x"),
+            _ => TestResponse::new(302),
         });
         let site = site.await;
         let client = env.client(ClientConfig::default());
@@ -108,15 +108,15 @@ fn what_is_no_redirect_is_an_answer() {
 #[test]
 fn locations_that_cannot_be_followed() {
     run(|env| async move {
-        let site = env.serve(Spoken::Http1, |asked| match asked.path.as_str() {
-            "/bad" => Answer::to(301, "http://[::bad/"),
-            "/mail" => Answer::to(301, "mailto:someone@a.test"),
-            "/file" => Answer::to(301, "file:///etc/passwd"),
-            "/two" => Answer::to(301, "/a").header("location", "/b"),
-            "/twice" => Answer::to(301, "/a").header("location", "/a"),
-            "/user" => Answer::to(301, &format!("http://me:pw@{}/a", asked.header("host"))),
-            "/a" => Answer::ok(asked.header("authorization")),
-            _ => Answer::ok("?"),
+        let site = env.serve(Spoken::Http1, |request| match request.path.as_str() {
+            "/bad" => TestResponse::to(301, "http://[::bad/"),
+            "/mail" => TestResponse::to(301, "mailto:someone@a.test"),
+            "/file" => TestResponse::to(301, "file:///etc/passwd"),
+            "/two" => TestResponse::to(301, "/a").header("location", "/b"),
+            "/twice" => TestResponse::to(301, "/a").header("location", "/a"),
+            "/user" => TestResponse::to(301, &format!("http://me:pw@{}/a", request.header("host"))),
+            "/a" => TestResponse::ok(request.header("authorization")),
+            _ => TestResponse::ok("?"),
         });
         let site = site.await;
         let client = env.client(ClientConfig::default());
@@ -142,16 +142,16 @@ fn locations_that_cannot_be_followed() {
 fn loops_end_and_long_chains_too() {
     run(|env| async move {
         let count = Arc::new(AtomicUsize::new(0));
-        let asked_times = count.clone();
-        let site = env.serve(Spoken::Http1, move |asked| {
-            asked_times.fetch_add(1, Ordering::SeqCst);
-            match asked.path.as_str() {
-                "/self" => Answer::to(301, "/self"),
-                "/one" => Answer::to(301, "/two#x"),
-                "/two" => Answer::to(301, "/one#y"),
+        let request_count = count.clone();
+        let site = env.serve(Spoken::Http1, move |request| {
+            request_count.fetch_add(1, Ordering::SeqCst);
+            match request.path.as_str() {
+                "/self" => TestResponse::to(301, "/self"),
+                "/one" => TestResponse::to(301, "/two#x"),
+                "/two" => TestResponse::to(301, "/one#y"),
                 path => {
                     let n: usize = path[1..].parse().expect("a number");
-                    Answer::to(301, &format!("/{}", n + 1))
+                    TestResponse::to(301, &format!("/{}", n + 1))
                 }
             }
         });
@@ -174,14 +174,16 @@ fn loops_end_and_long_chains_too() {
 #[test]
 fn a_cookie_makes_the_same_url_another_question() {
     run(|env| async move {
-        let site = env.serve(Spoken::Http1, |asked| {
-            let cookie = asked.header("cookie");
-            match (asked.path.as_str(), cookie.contains("seen=1")) {
+        let site = env.serve(Spoken::Http1, |request| {
+            let cookie = request.header("cookie");
+            match (request.path.as_str(), cookie.contains("seen=1")) {
                 // Passed at the second time, as many a front page does it.
-                ("/door", false) => Answer::to(302, "/door").header("set-cookie", "seen=1; Path=/"),
-                ("/door", true) => Answer::ok(cookie),
+                ("/door", false) => {
+                    TestResponse::to(302, "/door").header("set-cookie", "seen=1; Path=/")
+                }
+                ("/door", true) => TestResponse::ok(cookie),
                 // Never satisfied: it sets the same again.
-                _ => Answer::to(302, "/trap").header("set-cookie", "same=1"),
+                _ => TestResponse::to(302, "/trap").header("set-cookie", "same=1"),
             }
         });
         let site = site.await;
@@ -201,25 +203,27 @@ fn a_cookie_makes_the_same_url_another_question() {
 #[test]
 fn secrets_stay_with_their_origin() {
     run(|env| async move {
-        let other = env.serve(Spoken::Http1, |asked| {
-            let told = [
+        let other = env.serve(Spoken::Http1, |request| {
+            let echoed = [
                 "authorization",
                 "cookie",
                 "if-none-match",
                 "referer",
                 "x-custom",
             ];
-            let told: Vec<_> = told.iter().map(|name| asked.header(name)).collect();
-            Answer::ok(told.join("|"))
+            let echoed: Vec<_> = echoed.iter().map(|name| request.header(name)).collect();
+            TestResponse::ok(echoed.join("|"))
         });
         let other = other.await;
         // Another name of the same machine: cookies do not mind ports, but names.
         let elsewhere = format!("http://localhost:{}/", other.address.port());
         let target = elsewhere.clone();
-        let site = env.serve(Spoken::Http1, move |asked| match asked.path.as_str() {
-            "/out" => Answer::to(302, &target).header("set-cookie", "secret=1; Path=/"),
-            "/in" => Answer::to(302, "/here").header("set-cookie", "secret=1; Path=/"),
-            _ => Answer::ok(asked.header("authorization") + "|" + &asked.header("cookie")),
+        let site = env.serve(Spoken::Http1, move |request| match request.path.as_str() {
+            "/out" => TestResponse::to(302, &target).header("set-cookie", "secret=1; Path=/"),
+            "/in" => TestResponse::to(302, "/here").header("set-cookie", "secret=1; Path=/"),
+            _ => {
+                TestResponse::ok(request.header("authorization") + "|" + &request.header("cookie"))
+            }
         });
         let site = site.await;
         let client = env.client(ClientConfig::default());
@@ -256,7 +260,7 @@ impl Gate for Robots {
 }
 
 #[test]
-fn the_gate_is_asked_before_every_hop() {
+fn the_gate_is_consulted_before_every_hop() {
     run(|env| async move {
         let site = site(&env).await;
         let client = env.client(ClientConfig::default());
@@ -270,8 +274,8 @@ fn the_gate_is_asked_before_every_hop() {
         ));
         assert_eq!(fetched.hops.len(), 2);
         assert_eq!(fetched.url.path(), "/private");
-        let asked = robots.0.lock().expect("no panic").clone();
-        assert_eq!(asked, ["/301/302/private", "/302/private", "/private"]);
+        let queried = robots.0.lock().expect("no panic").clone();
+        assert_eq!(queried, ["/301/302/private", "/302/private", "/private"]);
         let request = Request::get(site.url("/private"));
         let fetched = client.fetch(&request, &robots, &all).await;
         failed(fetched.outcome, "not-admitted");
@@ -295,12 +299,12 @@ impl Gate for Wary {
 #[test]
 fn a_gate_may_leave_a_redirect_alone() {
     run(|env| async move {
-        let site = env.serve(Spoken::Http1, |asked| match asked.path.as_str() {
-            "/start" => Answer::to(302, "/next"),
-            "/next" => Answer::to(301, "/other"),
-            "/cookie" => Answer::to(302, "/start").header("set-cookie", "a=b"),
-            "/mail" => Answer::to(302, "mailto:a@b.test"),
-            _ => Answer::ok("there"),
+        let site = env.serve(Spoken::Http1, |request| match request.path.as_str() {
+            "/start" => TestResponse::to(302, "/next"),
+            "/next" => TestResponse::to(301, "/other"),
+            "/cookie" => TestResponse::to(302, "/start").header("set-cookie", "a=b"),
+            "/mail" => TestResponse::to(302, "mailto:a@b.test"),
+            _ => TestResponse::ok("there"),
         });
         let site = site.await;
         let client = env.client(ClientConfig::default());
@@ -322,11 +326,11 @@ fn a_gate_may_leave_a_redirect_alone() {
 }
 
 #[test]
-fn the_head_is_told_where_the_body_cannot_be_read() {
+fn the_head_is_reported_where_the_body_cannot_be_read() {
     run(|env| async move {
-        let site = env.serve(Spoken::Http1, |asked| match asked.path.as_str() {
-            "/start" => Answer::to(302, "/page"),
-            _ => Answer::ok("no gzip").header("content-encoding", "gzip"),
+        let site = env.serve(Spoken::Http1, |request| match request.path.as_str() {
+            "/start" => TestResponse::to(302, "/page"),
+            _ => TestResponse::ok("no gzip").header("content-encoding", "gzip"),
         });
         let site = site.await;
         let client = env.client(ClientConfig::default());

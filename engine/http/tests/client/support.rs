@@ -51,7 +51,7 @@ pub fn run<F: Future>(test: impl FnOnce(TestEnv) -> F) -> F::Output {
 
 /// What a server was asked.
 #[derive(Clone, Debug)]
-pub struct Asked {
+pub struct TestRequest {
     pub method: String,
     pub path: String,
     pub version: Version,
@@ -59,7 +59,7 @@ pub struct Asked {
     pub body: Bytes,
 }
 
-impl Asked {
+impl TestRequest {
     /// A header's value; empty when there is none.
     pub fn header(&self, name: &str) -> String {
         let value = self.headers.get(name);
@@ -68,15 +68,15 @@ impl Asked {
 }
 
 /// What a server answers.
-pub struct Answer {
+pub struct TestResponse {
     status: u16,
     headers: Vec<(String, String)>,
     body: Bytes,
 }
 
-impl Answer {
+impl TestResponse {
     pub fn new(status: u16) -> Self {
-        Answer {
+        TestResponse {
             status,
             headers: Vec::new(),
             body: Bytes::new(),
@@ -84,7 +84,7 @@ impl Answer {
     }
 
     pub fn ok(body: impl Into<Bytes>) -> Self {
-        Answer {
+        TestResponse {
             body: body.into(),
             ..Self::new(200)
         }
@@ -181,12 +181,12 @@ impl TestEnv {
     pub async fn serve(
         &self,
         spoken: Spoken,
-        handler: impl Fn(Asked) -> Answer + Send + Sync + 'static,
+        handler: impl Fn(TestRequest) -> TestResponse + Send + Sync + 'static,
     ) -> Site {
         let handler = Arc::new(handler);
-        self.serve_slowly(spoken, move |asked| {
-            let answer = handler(asked);
-            async move { answer }
+        self.serve_slowly(spoken, move |request| {
+            let response = handler(request);
+            async move { response }
         })
         .await
     }
@@ -195,10 +195,10 @@ impl TestEnv {
     pub async fn serve_slowly<F>(
         &self,
         spoken: Spoken,
-        handler: impl Fn(Asked) -> F + Send + Sync + 'static,
+        handler: impl Fn(TestRequest) -> F + Send + Sync + 'static,
     ) -> Site
     where
-        F: Future<Output = Answer> + Send + 'static,
+        F: Future<Output = TestResponse> + Send + 'static,
     {
         let (host, handler) = (self.host.clone(), Arc::new(handler));
         self.script(move |stream, _| {
@@ -240,22 +240,22 @@ impl TestEnv {
 pub async fn speak<S, H, F>(host: Host, stream: S, is_http2: bool, handler: Arc<H>)
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    H: Fn(Asked) -> F + Send + Sync + 'static,
-    F: Future<Output = Answer> + Send + 'static,
+    H: Fn(TestRequest) -> F + Send + Sync + 'static,
+    F: Future<Output = TestResponse> + Send + 'static,
 {
     let service = service_fn(move |request: http::Request<Incoming>| {
         let handler = handler.clone();
         async move {
             let (head, body) = request.into_parts();
             let body = body.collect().await;
-            let asked = Asked {
+            let received = TestRequest {
                 method: head.method.to_string(),
                 path: head.uri.path_and_query().map_or("", |p| p.as_str()).into(),
                 version: head.version,
                 headers: head.headers,
                 body: body.map(|b| b.to_bytes()).unwrap_or_default(),
             };
-            Ok::<_, Infallible>(handler(asked).await.into_response())
+            Ok::<_, Infallible>(handler(received).await.into_response())
         }
     });
     let io = HostIo::new(&host, stream, Bytes::new(), LIMIT);

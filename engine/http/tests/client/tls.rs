@@ -73,7 +73,13 @@ fn https(site: &Site) -> Url {
 }
 
 /// Asks so many times at once, and is answered with `body` each time.
-async fn ask_at_once(env: &TestEnv, client: &Client, url: &Url, times: usize, body: &'static [u8]) {
+async fn fetch_concurrently(
+    env: &TestEnv,
+    client: &Client,
+    url: &Url,
+    times: usize,
+    body: &'static [u8],
+) {
     let tasks: Vec<_> = (0..times)
         .map(|_| {
             let (client, url) = (client.clone(), url.clone());
@@ -92,13 +98,13 @@ fn http2_is_agreed_on_and_connections_are_shared() {
     run(|env| async move {
         let authority = Authority::new("our root");
         let (chain, key) = authority.sign(&named(&["localhost", "127.0.0.1"]));
-        let site = env.serve(env.tls(&chain, &key), |asked| {
-            assert_eq!(asked.version, Version::HTTP_2);
-            Answer::ok(asked.path)
+        let site = env.serve(env.tls(&chain, &key), |request| {
+            assert_eq!(request.version, Version::HTTP_2);
+            TestResponse::ok(request.path)
         });
         let site = site.await;
         let client = env.trusting(config(), &authority.root());
-        ask_at_once(&env, &client, &https(&site), 6, b"/path").await;
+        fetch_concurrently(&env, &client, &https(&site), 6, b"/path").await;
         assert_eq!(site.connections(), 1);
         let by_address = format!("https://{}/path", site.address);
         let url = Url::parse(&by_address).expect("a URL");
@@ -119,9 +125,9 @@ fn http1_is_spoken_with_those_who_know_no_other() {
         let mut config = (*config).clone();
         config.alpn_protocols.clear();
         let spoken = Spoken::Tls(Arc::new(config));
-        let site = env.serve(spoken, |asked| {
-            assert_eq!(asked.version, Version::HTTP_11);
-            Answer::ok(asked.header("host"))
+        let site = env.serve(spoken, |request| {
+            assert_eq!(request.version, Version::HTTP_11);
+            TestResponse::ok(request.header("host"))
         });
         let site = site.await;
         let client = env.trusting(self::config(), &authority.root());
@@ -138,7 +144,9 @@ fn http1_is_spoken_with_those_who_know_no_other() {
 fn check(root: &Authority, (chain, key): (String, String), expected: &str) -> TlsReason {
     let root = root.root();
     let error = run(|env| async move {
-        let site = env.serve(env.tls(&chain, &key), |_| Answer::ok("x")).await;
+        let site = env
+            .serve(env.tls(&chain, &key), |_| TestResponse::ok("x"))
+            .await;
         let client = env.trusting(config(), &root);
         failed(get(&client, https(&site)).await, "tls")
     });
@@ -150,7 +158,7 @@ fn check(root: &Authority, (chain, key): (String, String), expected: &str) -> Tl
 }
 
 #[test]
-fn bad_certificates_are_told_apart() {
+fn bad_certificates_are_distinguished() {
     let root = Authority::new("our root");
     let mut expired = named(&["localhost"]);
     expired.not_after = date_time_ymd(2020, 1, 1);
@@ -161,8 +169,8 @@ fn bad_certificates_are_told_apart() {
     early.not_after = date_time_ymd(2300, 1, 1);
     check(&root, root.sign(&early), "certificate-not-yet-valid");
 
-    let wrong = named(&["other.test", "*.third.test"]);
-    let reason = check(&root, root.sign(&wrong), "certificate-wrong-host");
+    let mismatched = named(&["other.test", "*.third.test"]);
+    let reason = check(&root, root.sign(&mismatched), "certificate-wrong-host");
     let names = ["other.test", "*.third.test"].map(String::from).to_vec();
     assert_eq!(reason, TlsReason::WrongHost { names });
 
@@ -171,18 +179,18 @@ fn bad_certificates_are_told_apart() {
     check(&root, unknown, "certificate-unknown-issuer");
 
     let key = KeyPair::generate().expect("a key");
-    let alone = named(&["localhost"])
+    let self_signed = named(&["localhost"])
         .self_signed(&key)
         .expect("a certificate");
-    let pair = (alone.pem(), key.serialize_pem());
+    let pair = (self_signed.pem(), key.serialize_pem());
     check(&root, pair, "certificate-self-signed");
 
     // As the usual tools make them.
     let key = KeyPair::generate().expect("a key");
     let mut params = named(&["localhost"]);
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    let alone = params.self_signed(&key).expect("a certificate");
-    let pair = (alone.pem(), key.serialize_pem());
+    let self_signed = params.self_signed(&key).expect("a certificate");
+    let pair = (self_signed.pem(), key.serialize_pem());
     check(&root, pair, "certificate-self-signed");
 
     // Somebody else who says to be our root.
@@ -198,26 +206,28 @@ fn bad_certificates_are_told_apart() {
 /// As `openssl req -x509` makes it: signed by itself, and an authority's.
 #[test]
 fn a_servers_own_certificate_can_be_trusted() {
-    let made = |params: &CertificateParams| {
+    let generate = |params: &CertificateParams| {
         let key = KeyPair::generate().expect("a key");
         let certificate = params.self_signed(&key).expect("a certificate");
         (certificate.pem(), key.serialize_pem())
     };
-    let asked = |(chain, key): (String, String)| {
+    let fetch = |(chain, key): (String, String)| {
         run(|env| async move {
-            let site = env.serve(env.tls(&chain, &key), |_| Answer::ok("x")).await;
+            let site = env
+                .serve(env.tls(&chain, &key), |_| TestResponse::ok("x"))
+                .await;
             let client = env.trusting(config(), &chain);
             get(&client, https(&site)).await
         })
     };
     let mut params = named(&["localhost"]);
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    is_ok(&asked(made(&params)), b"x");
-    let mut wrong = named(&["other.test"]);
-    wrong.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    failed(asked(made(&wrong)), "tls");
+    is_ok(&fetch(generate(&params)), b"x");
+    let mut mismatched = named(&["other.test"]);
+    mismatched.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    failed(fetch(generate(&mismatched)), "tls");
     params.not_after = date_time_ymd(2020, 1, 1);
-    failed(asked(made(&params)), "tls");
+    failed(fetch(generate(&params)), "tls");
 }
 
 #[test]
@@ -225,7 +235,9 @@ fn a_root_that_is_bundled_does_not_know_ours() {
     run(|env| async move {
         let authority = Authority::new("our root");
         let (chain, key) = authority.sign(&named(&["localhost"]));
-        let site = env.serve(env.tls(&chain, &key), |_| Answer::ok("x")).await;
+        let site = env
+            .serve(env.tls(&chain, &key), |_| TestResponse::ok("x"))
+            .await;
         let client = env.client(config());
         let error = failed(get(&client, https(&site)).await, "tls");
         assert!(error.to_string().contains("issuer"), "{error}");
@@ -260,13 +272,13 @@ fn servers_that_do_not_speak_it_right() {
         assert_eq!(reason(&client, &closing).await, TlsReason::Closed);
 
         // A fatal alert: handshake_failure, as RFC 8446 writes it.
-        let refusing = env.script(|mut stream, _| async move {
+        let rejecting = env.script(|mut stream, _| async move {
             let _ = stream.read(&mut [0; 10_000]).await;
             let _ = stream.write_all(&[21, 3, 3, 0, 2, 2, 40]).await;
             let _ = stream.read_to_end(&mut Vec::new()).await;
         });
-        let refused = reason(&client, &refusing.await).await;
-        assert_eq!(refused, TlsReason::Alert("HandshakeFailure".into()));
+        let rejection = reason(&client, &rejecting.await).await;
+        assert_eq!(rejection, TlsReason::Alert("HandshakeFailure".into()));
     });
 }
 
@@ -284,8 +296,8 @@ fn a_response_that_tls_does_not_end_is_cut() {
             async move {
                 let mut stream = acceptor.accept(stream).await.expect("a client");
                 let _ = stream.read(&mut [0; 10_000]).await;
-                let answer = b"HTTP/1.1 200 OK\r\n\r\nto the end";
-                stream.write_all(answer).await.expect("it reads");
+                let response = b"HTTP/1.1 200 OK\r\n\r\nto the end";
+                stream.write_all(response).await.expect("it reads");
                 stream.flush().await.expect("it reads");
                 // Anybody in between could end it so; `close_notify` is the server's word.
                 if number == 0 {
@@ -324,8 +336,8 @@ fn a_slow_handshake_brings_no_two_requests_together() {
                 while stream.read(&mut [0; 10_000]).await.is_ok_and(|len| len > 0) {
                     log.lock().expect("no panic").push(host.now());
                     host.sleep(100 * MS).await;
-                    let answer = b"HTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\nx";
-                    stream.write_all(answer).await.expect("it reads");
+                    let response = b"HTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\nx";
+                    stream.write_all(response).await.expect("it reads");
                     stream.flush().await.expect("it reads");
                 }
             }
@@ -336,7 +348,7 @@ fn a_slow_handshake_brings_no_two_requests_together() {
             ..self::config()
         };
         let client = env.trusting(config, &authority.root());
-        ask_at_once(&env, &client, &https(&site), 4, b"x").await;
+        fetch_concurrently(&env, &client, &https(&site), 4, b"x").await;
         let starts = starts.lock().expect("no panic");
         assert_eq!(starts.len(), 4);
         for pair in starts.windows(2) {
@@ -361,18 +373,18 @@ fn tls_1_2_is_spoken_too() {
             .with_single_cert(chain, key)
             .expect("a pair");
         let spoken = Spoken::Tls(Arc::new(config));
-        let site = env.serve(spoken, |_| Answer::ok("x")).await;
+        let site = env.serve(spoken, |_| TestResponse::ok("x")).await;
         let client = env.trusting(self::config(), &authority.root());
         is_ok(&get(&client, https(&site)).await, b"x");
     });
 }
 
 #[test]
-fn settings_that_cannot_be_are_told() {
+fn invalid_settings_are_reported() {
     run(|env| async move {
-        let check = |outcome: Result<(), TlsError>, what: &str| {
+        let check = |outcome: Result<(), TlsError>, expected: &str| {
             let error = outcome.expect_err("no settings").to_string();
-            assert!(error.contains(what), "{error}");
+            assert!(error.contains(expected), "{error}");
         };
         let client = |pem: &str| tls::client(&env.host, &Roots::Pem(pem.into())).map(drop);
         check(client("nothing"), "no certificate");

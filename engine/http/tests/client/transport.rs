@@ -30,12 +30,12 @@ fn quick() -> ClientConfig {
 #[test]
 fn a_request_says_who_asks_and_for_what() {
     run(|env| async move {
-        let asked = Arc::new(Mutex::new(Vec::new()));
-        let log = asked.clone();
+        let received = Arc::new(Mutex::new(Vec::new()));
+        let log = received.clone();
         let site = env
-            .serve(Spoken::Http1, move |asked| {
-                log.lock().expect("no panic").push(asked);
-                Answer::ok("hello")
+            .serve(Spoken::Http1, move |received| {
+                log.lock().expect("no panic").push(received);
+                TestResponse::ok("hello")
             })
             .await;
         let client = env.client(ClientConfig::default());
@@ -55,18 +55,21 @@ fn a_request_says_who_asks_and_for_what() {
         assert_eq!(response.remote, site.address);
         assert_eq!((response.bytes.encoded, response.bytes.decoded), (5, 5));
         assert!(response.timings.connect.is_some() && response.timings.tls.is_none());
-        let asked = asked.lock().expect("no panic").remove(0);
-        assert_eq!(asked.method, "GET");
-        assert!(asked.path.starts_with("/a/|b?c="), "{}", asked.path);
-        assert!(!asked.path.contains('#'));
-        assert_eq!(asked.header("host"), site.address.to_string());
-        assert!(asked.header("user-agent").starts_with("holdfast/"));
-        assert_eq!(asked.header("accept"), "text/html");
-        assert_eq!(asked.header("accept-encoding"), "gzip, deflate, br, zstd");
-        assert_eq!(asked.header("referer"), "http://elsewhere.test/");
-        assert_eq!(asked.header("if-none-match"), "\"v1\"");
+        let received = received.lock().expect("no panic").remove(0);
+        assert_eq!(received.method, "GET");
+        assert!(received.path.starts_with("/a/|b?c="), "{}", received.path);
+        assert!(!received.path.contains('#'));
+        assert_eq!(received.header("host"), site.address.to_string());
+        assert!(received.header("user-agent").starts_with("holdfast/"));
+        assert_eq!(received.header("accept"), "text/html");
+        assert_eq!(
+            received.header("accept-encoding"),
+            "gzip, deflate, br, zstd"
+        );
+        assert_eq!(received.header("referer"), "http://elsewhere.test/");
+        assert_eq!(received.header("if-none-match"), "\"v1\"");
         // base64 of `us er:päss`
-        assert_eq!(asked.header("authorization"), "Basic dXMgZXI6cMOkc3M=");
+        assert_eq!(received.header("authorization"), "Basic dXMgZXI6cMOkc3M=");
     });
 }
 
@@ -74,8 +77,8 @@ fn a_request_says_who_asks_and_for_what() {
 fn a_body_is_sent_and_head_has_none() {
     run(|env| async move {
         let site = env
-            .serve(Spoken::Http1, |asked| {
-                Answer::ok(format!("{} {}", asked.method, asked.body.len()))
+            .serve(Spoken::Http1, |request| {
+                TestResponse::ok(format!("{} {}", request.method, request.body.len()))
                     .header("content-encoding", "identity")
             })
             .await;
@@ -93,7 +96,7 @@ fn a_body_is_sent_and_head_has_none() {
 #[test]
 fn connections_are_used_again_until_they_are_idle_for_too_long() {
     run(|env| async move {
-        let site = env.serve(Spoken::Http1, |_| Answer::ok("x")).await;
+        let site = env.serve(Spoken::Http1, |_| TestResponse::ok("x")).await;
         let mut config = ClientConfig::default();
         config.timeouts.idle = 300 * MS;
         let client = env.client(config);
@@ -124,26 +127,26 @@ fn connections_are_bounded_and_idle_ones_make_room() {
                 let host = host.clone();
                 async move {
                     host.sleep(20 * MS).await;
-                    Answer::ok("x")
+                    TestResponse::ok("x")
                 }
             };
             sites.push(env.serve_slowly(Spoken::Http1, slow).await);
         }
-        let most = Arc::new(AtomicUsize::new(0));
+        let peak = Arc::new(AtomicUsize::new(0));
         let tasks: Vec<_> = (0..30)
             .map(|n| {
                 let (client, url) = (client.clone(), sites[n % 5].url("/"));
-                let most = most.clone();
+                let peak = peak.clone();
                 env.host.spawn("client", async move {
                     is_ok(&get(&client, url).await, b"x");
-                    most.fetch_max(client.holdings().connections, Ordering::SeqCst);
+                    peak.fetch_max(client.holdings().connections, Ordering::SeqCst);
                 })
             })
             .collect();
         for task in tasks {
             assert_eq!(task.await, holdfast_host::TaskEnd::Returned);
         }
-        assert!((1..=2).contains(&most.load(Ordering::SeqCst)));
+        assert!((1..=2).contains(&peak.load(Ordering::SeqCst)));
     });
 }
 
@@ -154,7 +157,7 @@ fn idle_connections_are_bounded() {
         config.limits.max_idle = 2;
         let client = env.client(config);
         for _ in 0..5 {
-            let site = env.serve(Spoken::Http1, |_| Answer::ok("x")).await;
+            let site = env.serve(Spoken::Http1, |_| TestResponse::ok("x")).await;
             is_ok(&get(&client, site.url("/")).await, b"x");
         }
         assert_eq!(client.holdings().idle, 2);
@@ -165,15 +168,15 @@ fn idle_connections_are_bounded() {
 async fn forgetful(env: &TestEnv) -> Site {
     env.script(|mut stream, _| async move {
         read_head(&mut stream).await;
-        let answer = b"HTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\nx";
-        stream.write_all(answer).await.expect("it reads");
+        let response = b"HTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\nx";
+        stream.write_all(response).await.expect("it reads");
         read_head(&mut stream).await;
     })
     .await
 }
 
 #[test]
-fn a_kept_connection_that_was_closed_is_made_up_for_once() {
+fn a_pooled_connection_that_was_closed_is_retried_once() {
     run(|env| async move {
         let site = forgetful(&env).await;
         let client = env.client(ClientConfig::default());
@@ -225,7 +228,7 @@ fn names_that_are_none_and_ports_that_are_closed() {
             "name-not-found",
         );
         assert!(error.to_string().contains("nobody.invalid"));
-        let site = env.serve(Spoken::Http1, |_| Answer::ok("x")).await;
+        let site = env.serve(Spoken::Http1, |_| TestResponse::ok("x")).await;
         let localhost = format!("http://localhost:{}/", site.address.port());
         // IPv6 refuses, IPv4 answers.
         is_ok(&get(&client, url(&localhost)).await, b"x");
@@ -243,9 +246,9 @@ fn names_that_are_none_and_ports_that_are_closed() {
 }
 
 #[test]
-fn private_addresses_are_kept_out_when_asked() {
+fn private_addresses_are_blocked_on_request() {
     run(|env| async move {
-        let site = env.serve(Spoken::Http1, |_| Answer::ok("x")).await;
+        let site = env.serve(Spoken::Http1, |_| TestResponse::ok("x")).await;
         let config = ClientConfig {
             addresses: Addresses::Public,
             ..quick()
@@ -280,8 +283,8 @@ fn every_stage_has_its_end() {
             &failed(get(&client, silent.url("/")).await, "timeout"),
             Stage::Head,
         );
-        let took = env.host.now().since(began);
-        assert!(took >= 300 * MS && took < 1_000 * MS, "{took:?}");
+        let elapsed = env.host.now().since(began);
+        assert!(elapsed >= 300 * MS && elapsed < 1_000 * MS, "{elapsed:?}");
 
         let tls = format!("https://{}/", silent.address);
         let tls = Url::parse(&tls).expect("a URL");
@@ -318,8 +321,8 @@ fn every_stage_has_its_end() {
             &failed(get(&client, drip.url("/")).await, "timeout"),
             Stage::Total,
         );
-        let took = env.host.now().since(began);
-        assert!(took >= 2_000 * MS && took < 3_000 * MS, "{took:?}");
+        let elapsed = env.host.now().since(began);
+        assert!(elapsed >= 2_000 * MS && elapsed < 3_000 * MS, "{elapsed:?}");
 
         // The same with a head.
         let host = env.host.clone();
@@ -352,8 +355,8 @@ fn a_dropped_request_is_cut() {
         });
         let silent = silent.await;
         for _ in 0..20 {
-            let asked = env.host.timeout(20 * MS, get(&client, silent.url("/")));
-            assert!(asked.await.is_err());
+            let request = env.host.timeout(20 * MS, get(&client, silent.url("/")));
+            assert!(request.await.is_err());
         }
         env.host.sleep(20 * MS).await;
         assert_eq!(client.holdings().connections, 0);
@@ -364,12 +367,12 @@ fn a_dropped_request_is_cut() {
 fn http2_serves_all_on_one_connection() {
     run(|env| async move {
         let host = env.host.clone();
-        let site = env.serve_slowly(Spoken::Http2, move |asked| {
+        let site = env.serve_slowly(Spoken::Http2, move |request| {
             let host = host.clone();
             async move {
                 host.sleep(30 * MS).await;
-                assert_eq!(asked.version, Version::HTTP_2);
-                Answer::ok(asked.path)
+                assert_eq!(request.version, Version::HTTP_2);
+                TestResponse::ok(request.path)
             }
         });
         let site = site.await;
@@ -412,7 +415,7 @@ fn a_shared_connection_that_falls_silent_serves_nobody_new() {
                 if number < 1 {
                     host.sleep(Duration::from_secs(100)).await;
                 }
-                Answer::ok("x")
+                TestResponse::ok("x")
             }
         });
         let site = site.await;
@@ -431,13 +434,13 @@ fn a_shared_connection_that_falls_silent_serves_nobody_new() {
 }
 
 #[test]
-fn a_body_that_is_not_wanted_costs_little_and_poisons_nothing() {
+fn a_skipped_body_costs_little_and_poisons_nothing() {
     run(|env| async move {
         for (spoken, plain) in [(Spoken::Http1, Plain::Http1), (Spoken::Http2, Plain::Http2)] {
             let is_http2 = plain == Plain::Http2;
-            let site = env.serve(spoken, |asked| {
-                let size: usize = asked.path[1..].parse().expect("a size");
-                Answer::ok(vec![7; size])
+            let site = env.serve(spoken, |request| {
+                let size: usize = request.path[1..].parse().expect("a size");
+                TestResponse::ok(vec![7; size])
             });
             let site = site.await;
             let client = env.client(ClientConfig { plain, ..quick() });
@@ -474,7 +477,7 @@ fn a_shared_connection_that_was_closed_is_made_up_for() {
         let site = env.script(move |stream, _| {
             let host = host.clone();
             async move {
-                let handler = Arc::new(|_| async { Answer::ok("x") });
+                let handler = Arc::new(|_| async { TestResponse::ok("x") });
                 let serving = speak(host.clone(), stream, true, handler);
                 let _ = host.timeout(100 * MS, serving).await;
             }
@@ -502,7 +505,7 @@ fn connections_end_with_their_client() {
             let site = env.script(move |stream, _| {
                 let (host, count) = (host.clone(), count.clone());
                 async move {
-                    let handler = Arc::new(|_| async { Answer::ok("x") });
+                    let handler = Arc::new(|_| async { TestResponse::ok("x") });
                     speak(host, stream, is_http2, handler).await;
                     count.fetch_add(1, Ordering::SeqCst);
                 }
@@ -526,17 +529,17 @@ fn waiting_for_a_connection_is_in_no_timeout_but_the_queues() {
             let host = host.clone();
             async move {
                 host.sleep(200 * MS).await;
-                Answer::ok("x")
+                TestResponse::ok("x")
             }
         };
-        let one = env.serve_slowly(Spoken::Http1, slow.clone()).await;
+        let first_site = env.serve_slowly(Spoken::Http1, slow.clone()).await;
         let other = env.serve_slowly(Spoken::Http1, slow).await;
         let mut config = quick();
         config.limits.max_connections = 1;
         config.timeouts.total = 300 * MS;
         let client = env.client(config);
         let first = {
-            let (client, url) = (client.clone(), one.url("/"));
+            let (client, url) = (client.clone(), first_site.url("/"));
             env.host.spawn("first", async move {
                 is_ok(&get(&client, url).await, b"x");
             })

@@ -51,12 +51,12 @@ impl Audit {
     }
 
     /// Compares rows keyed by order ID with the rows expected for the orders.
-    fn rows(&self, what: &str, told: &[Value], row: impl Fn(&Order) -> Value) -> Result {
+    fn rows(&self, label: &str, actual: &[Value], row: impl Fn(&Order) -> Value) -> Result {
         for order in &self.record.orders {
-            let own = Vec::from_iter(told.iter().filter(|told| told[0] == order.id));
-            expect(what, own, vec![&row(order)])?;
+            let own = Vec::from_iter(actual.iter().filter(|actual| actual[0] == order.id));
+            expect(label, own, vec![&row(order)])?;
         }
-        expect(what, told.len(), self.record.orders.len())
+        expect(label, actual.len(), self.record.orders.len())
     }
 
     async fn notes(&self) -> Result {
@@ -64,17 +64,24 @@ impl Audit {
             return Ok(());
         }
         let document = self.rest.get(NOTES).await?;
-        let mut told = Vec::from_iter(text(&document["content"]["text"]).lines());
+        let mut actual = Vec::from_iter(text(&document["content"]["text"]).lines());
         let mut written = Vec::from_iter(self.record.notes.iter().map(String::as_str));
-        told.sort_unstable();
+        actual.sort_unstable();
         written.sort_unstable();
-        expect("the notes", told, written)
+        expect("the notes", actual, written)
     }
 
     async fn invoices(&self) -> Result {
         let mut all = self.rest.list("/v1/invoices?limit=100").await?;
-        all.retain(|it| it["currency"] == self.currency);
-        let row = |it: &Value| json!([it["id"], it["status"], it["total"], it["paid"]]);
+        all.retain(|invoice| invoice["currency"] == self.currency);
+        let row = |invoice: &Value| {
+            json!([
+                invoice["id"],
+                invoice["status"],
+                invoice["total"],
+                invoice["paid"]
+            ])
+        };
         self.rows("invoices", &Vec::from_iter(all.iter().map(row)), |order| {
             json!([order.id, "paid", order.gross(), order.gross()])
         })
@@ -87,7 +94,7 @@ impl Audit {
             self.rest.wait(&target, is_empty).await?;
         }
         let all = self.rest.list("/v1/payouts?limit=100").await?;
-        let row = |it: &Value| json!([it["id"], it["status"], it["amount"]]);
+        let row = |payout: &Value| json!([payout["id"], payout["status"], payout["amount"]]);
         self.rows("payouts", &Vec::from_iter(all.iter().map(row)), |order| {
             json!([order.id, "settled", major(order.payout())])
         })
@@ -102,9 +109,9 @@ impl Audit {
             ("assets:receivable", 0),
             ("liabilities:payouts", sum(Order::payout)),
         ];
-        let is_booked = |answer: &Value| {
+        let is_booked = |response: &Value| {
             expected.iter().all(|(name, cents)| {
-                balance(answer, &format!("{name}:{}", self.currency)) == Some(*cents)
+                balance(response, &format!("{name}:{}", self.currency)) == Some(*cents)
             })
         };
         let booked = self.rest.wait("/v1/ledger/accounts", is_booked);
@@ -127,14 +134,15 @@ impl Audit {
         let events = self.query("SELECT DISTINCT id FROM experiment_events WHERE event = 'order'");
         self.rows("events", &events.await?, |order| json!([order.id]))?;
         let shown = self.record.variants.iter().enumerate();
-        let shown = BTreeMap::from_iter(shown.map(|(number, it)| (visitor(number), it.as_str())));
+        let shown =
+            BTreeMap::from_iter(shown.map(|(number, variant)| (visitor(number), variant.as_str())));
         let exposures = format!(
             "SELECT DISTINCT unit, variant FROM experiment_exposures WHERE experiment = '{RANKING}'"
         );
         for row in self.query(&exposures).await? {
             let (unit, variant) = (text(&row[0]), text(&row[1]));
-            let what = format!("the variant of {unit}");
-            expect(&what, Some(variant), shown.get(unit).copied())?;
+            let label = format!("the variant of {unit}");
+            expect(&label, Some(variant), shown.get(unit).copied())?;
         }
         Ok(())
     }

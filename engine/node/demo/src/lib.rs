@@ -9,13 +9,13 @@ mod catalog;
 mod open;
 mod peers;
 mod rest;
+mod script;
 mod site;
-mod story;
 mod trade;
 
 pub use catalog::price_list;
+pub use script::{Stage, play};
 pub use site::serve_site;
-pub use story::{Stage, play};
 
 use holdfast_host::Host;
 use rest::Rest;
@@ -52,10 +52,12 @@ pub enum Fault {
 type Result<T = ()> = std::result::Result<T, Fault>;
 
 /// Fails unless a service returned the expected value.
-fn expect<T: PartialEq + std::fmt::Debug>(what: &str, told: T, expected: T) -> Result {
-    match told == expected {
+fn expect<T: PartialEq + std::fmt::Debug>(label: &str, actual: T, expected: T) -> Result {
+    match actual == expected {
         true => Ok(()),
-        false => Err(Fault::Wrong(format!("{what}: {told:?}, not {expected:?}"))),
+        false => Err(Fault::Wrong(format!(
+            "{label}: {actual:?}, not {expected:?}"
+        ))),
     }
 }
 
@@ -103,7 +105,7 @@ impl Shop {
 
     /// Returns the number of requests that succeeded.
     pub fn requests(&self) -> u64 {
-        self.rest.answered()
+        self.rest.completed()
     }
 
     fn record(&self) -> MutexGuard<'_, Record> {

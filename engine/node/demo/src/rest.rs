@@ -31,7 +31,7 @@ pub(crate) struct Rest {
     begun: AtomicUsize,
     timeout: Duration,
     keys: Mutex<ChaCha8Rng>,
-    answered: AtomicU64,
+    completed: AtomicU64,
 }
 
 impl Rest {
@@ -43,12 +43,12 @@ impl Rest {
             begun: AtomicUsize::new(0),
             timeout,
             keys: Mutex::new(host.rng("shop")),
-            answered: AtomicU64::new(0),
+            completed: AtomicU64::new(0),
         }
     }
 
-    pub fn answered(&self) -> u64 {
-        self.answered.load(Ordering::Relaxed)
+    pub fn completed(&self) -> u64 {
+        self.completed.load(Ordering::Relaxed)
     }
 
     pub async fn get(&self, target: &str) -> Result<Value> {
@@ -101,13 +101,13 @@ impl Rest {
         let host = &self.host;
         let deadline = host.now().saturating_add(self.timeout);
         loop {
-            let answer = self.get(target).await?;
-            if is_done(&answer) {
-                return Ok(answer);
+            let response = self.get(target).await?;
+            if is_done(&response) {
+                return Ok(response);
             }
             if host.now() > deadline {
                 return Err(Fault::Unanswered(format!(
-                    "{target} still returns {answer}"
+                    "{target} still returns {response}"
                 )));
             }
             host.sleep(PAUSE).await;
@@ -131,21 +131,21 @@ impl Rest {
             let mut pause = Duration::from_millis(2);
             let mut node = self.begun.fetch_add(1, Ordering::Relaxed);
             loop {
-                let answer = self.clients[node % self.clients.len()].send(&call).await;
+                let response = self.clients[node % self.clients.len()].send(&call).await;
                 node += 1;
-                let error = match answer.and_then(|answer| decode(&answer)) {
-                    Ok(answer) => {
-                        self.answered.fetch_add(1, Ordering::Relaxed);
-                        return Ok(answer);
+                let error = match response.and_then(|response| decode(&response)) {
+                    Ok(response) => {
+                        self.completed.fetch_add(1, Ordering::Relaxed);
+                        return Ok(response);
                     }
                     Err(error) => error,
                 };
-                let told = format!("{} {}: {error}", call.method, call.target);
+                let message = format!("{} {}: {error}", call.method, call.target);
                 if !may_pass(&error) {
-                    return Err(Fault::Refused(told));
+                    return Err(Fault::Refused(message));
                 }
                 if host.now() > deadline {
-                    return Err(Fault::Unanswered(told));
+                    return Err(Fault::Unanswered(message));
                 }
                 host.sleep(pause).await;
                 pause = PAUSE.min(pause * 2);

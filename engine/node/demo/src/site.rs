@@ -41,7 +41,9 @@ impl Handler for Site {
 
 fn page(path: &str) -> Option<String> {
     if path == "/" {
-        let links = PRODUCTS.iter().map(|it| (it.path(), it.name));
+        let links = PRODUCTS
+            .iter()
+            .map(|product| (product.path(), product.name));
         let links = links.chain([(GONE.to_owned(), "Lava lamp")]);
         let items = links.map(|(path, name)| format!("<li><a href=\"{path}\">{name}</a></li>\n"));
         let list = format!("<ul>\n{}</ul>", items.collect::<String>());

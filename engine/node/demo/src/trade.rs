@@ -95,18 +95,21 @@ impl Shop {
 
     /// Scores the hits with the model and returns the best.
     async fn best(&self, hits: &[&'static Product]) -> Result<&'static Product> {
-        let rows = Vec::from_iter(hits.iter().flat_map(|it| [it.rating, it.price as f32]));
+        let rows = Vec::from_iter(
+            hits.iter()
+                .flat_map(|product| [product.rating, product.price as f32]),
+        );
         let input =
             json!({"name": "features", "datatype": "FP32", "shape": [hits.len(), 2], "data": rows});
-        let answer = self
+        let response = self
             .rest
             .post("/v2/models/ranker/infer", json!({"inputs": [input]}));
-        let answer = answer.await?;
+        let response = response.await?;
         let mut best = (f64::MIN, hits[0]);
         for (row, hit) in hits.iter().enumerate() {
-            let score = answer["outputs"][0]["data"][row].as_f64();
+            let score = response["outputs"][0]["data"][row].as_f64();
             let score = score.filter(|score| (score - f64::from(hit.appeal())).abs() < 1e-4);
-            let score = score.ok_or_else(|| Fault::Wrong(format!("{hits:?} score {answer}")))?;
+            let score = score.ok_or_else(|| Fault::Wrong(format!("{hits:?} score {response}")))?;
             if score > best.0 {
                 best = (score, hit);
             }

@@ -57,7 +57,8 @@ fn text(cell: Option<&[u8]>) -> Option<&str> {
 }
 
 fn take(reading: &mut Reading, batch: &Batch) -> Sql<usize> {
-    let wrong = || ErrorKind::Exists.because("an experiments table has columns of the wrong type");
+    let type_error =
+        || ErrorKind::Exists.because("an experiments table has columns of the wrong type");
     let [
         Array::Int(times),
         Array::Text(a),
@@ -66,18 +67,18 @@ fn take(reading: &mut Reading, batch: &Batch) -> Sql<usize> {
         rest @ ..,
     ] = &batch.columns[..]
     else {
-        return Err(wrong());
+        return Err(type_error());
     };
     let (values, rest) = match rest {
         [Array::Float(values), rest @ ..] => (Some(values), rest),
         _ => (None, rest),
     };
     let mut added = [None; 2];
-    for (place, column) in added.iter_mut().zip(rest) {
+    for (slot, column) in added.iter_mut().zip(rest) {
         let Array::Text(column) = column else {
-            return Err(wrong());
+            return Err(type_error());
         };
-        *place = Some(column);
+        *slot = Some(column);
     }
     for (row, time) in times.iter().enumerate() {
         let texts = [a, b, c].map(|column| text(column.get(row)));
@@ -88,7 +89,7 @@ fn take(reading: &mut Reading, batch: &Batch) -> Sql<usize> {
         if let Some(time) = time {
             reading
                 .take_wide(*time, texts, value, added)
-                .map_err(|why| ErrorKind::Exists.because(why))?;
+                .map_err(|reason| ErrorKind::Exists.because(reason))?;
         }
     }
     Ok(reading.bytes())

@@ -35,7 +35,7 @@ pub(crate) fn record_exposures(context: &mut StartContext) {
         .cloned()
         .expect("`experiments` enables `flags`");
     let handle: ExperimentsHandle = context.part().cloned().expect("experiments have started");
-    flags.tell(Box::new(move |id, terms, context| {
+    flags.set_witness(Box::new(move |id, terms, context| {
         handle.witness(id, terms, context)
     }));
     context.add_part(Refresh(Box::new(move || {

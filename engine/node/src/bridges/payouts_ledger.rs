@@ -72,7 +72,7 @@ impl Ledger {
     async fn ids<'m>(&self, movements: &'m [Movement]) -> Result<BTreeMap<&'m str, u128>, Problem> {
         let names = movements
             .iter()
-            .flat_map(|one| [one.debit.as_str(), one.credit.as_str()]);
+            .flat_map(|movement| [movement.debit.as_str(), movement.credit.as_str()]);
         let mut ids: BTreeMap<&str, u128> = BTreeMap::new();
         ids.extend(names.map(|name| (name, 0)));
         // An invalid name maps to account 0, so the ledger rejects the transfer.
@@ -117,19 +117,19 @@ impl Books for Ledger {
         Box::pin(async move {
             self.check()?;
             let ids = self.ids(movements).await?;
-            let transfer = |one: &Movement| {
-                let (flags, pending_id) = match one.phase {
+            let transfer = |movement: &Movement| {
+                let (flags, pending_id) = match movement.phase {
                     Phase::Single => (0, 0),
                     Phase::Reserve => (Transfer::PENDING, 0),
                     Phase::Post(id) => (Transfer::POST_PENDING_TRANSFER, id),
                     Phase::Void(id) => (Transfer::VOID_PENDING_TRANSFER, id),
                 };
                 Transfer {
-                    id: one.id,
-                    debit_account_id: ids[one.debit.as_str()],
-                    credit_account_id: ids[one.credit.as_str()],
-                    amount: one.amount.into(),
-                    ledger: one.currency.number().into(),
+                    id: movement.id,
+                    debit_account_id: ids[movement.debit.as_str()],
+                    credit_account_id: ids[movement.credit.as_str()],
+                    amount: movement.amount.into(),
+                    ledger: movement.currency.number().into(),
                     code: CODE,
                     flags,
                     pending_id,

@@ -13,7 +13,7 @@ use holdfast_kv_cli::records::text_of;
 use holdfast_node::{
     Node,
     config::EngineConfig,
-    etcd_flags::{Asked, EtcdSettings, Flags, help, members, version},
+    etcd_flags::{EtcdSettings, Flags, Invocation, help, members, version},
     joining::Remembered,
 };
 use std::{
@@ -77,9 +77,9 @@ impl Etcd {
         let print =
             |text: String| finish(io::stdout().write_all(text.as_bytes()).map_err(Into::into));
         let launcher = match self.read() {
-            Ok(Asked::Help) => return print(help()),
-            Ok(Asked::Version) => return print(version()),
-            Ok(Asked::Run(flags)) => Launcher::with_logs(&flags),
+            Ok(Invocation::Help) => return print(help()),
+            Ok(Invocation::Version) => return print(version()),
+            Ok(Invocation::Run(flags)) => Launcher::with_logs(&flags),
             Err(message) => Err(message),
         };
         match launcher {
@@ -95,12 +95,12 @@ impl Etcd {
         }
     }
 
-    fn read(self) -> Result<Asked, String> {
+    fn read(self) -> Result<Invocation, String> {
         let arguments = self.flags.into_iter().map(OsString::into_string);
         let arguments: Result<Vec<String>, _> = arguments.collect();
         let arguments =
             arguments.map_err(|word| format!("{} is not valid UTF-8", word.display()))?;
-        Asked::read(&arguments, &os::variables())
+        Invocation::read(&arguments, &os::variables())
     }
 }
 
@@ -112,8 +112,8 @@ struct Launcher {
 
 impl Launcher {
     /// Creates the launcher and starts logging as configured by the flags.
-    fn with_logs(given: &Flags) -> Result<Launcher, String> {
-        let flags = given.effective(read_file)?;
+    fn with_logs(parsed: &Flags) -> Result<Launcher, String> {
+        let flags = parsed.effective(read_file)?;
         let is_joining = members::is_joining(&flags)?;
         let (level, log_format, output) = logs(&flags)?;
         os::start_logs_to(level, log_format, &output)

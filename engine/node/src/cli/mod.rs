@@ -259,9 +259,9 @@ pub enum Invocation {
 
 impl Invocation {
     /// Parses the command line. Exits the process if it is invalid.
-    pub fn read(given: Vec<OsString>) -> Invocation {
+    pub fn read(arguments: Vec<OsString>) -> Invocation {
         let mut command = operations::with_operations(Arguments::command(), OFFERED);
-        let matches = command.try_get_matches_from_mut(&given);
+        let matches = command.try_get_matches_from_mut(&arguments);
         let matches = matches.unwrap_or_else(|error| error.exit());
         match operations::given(&matches, OFFERED) {
             #[cfg(not(feature = "links"))]
@@ -270,7 +270,9 @@ impl Invocation {
                     .unwrap_or_else(|error| error.format(&mut command).exit()),
             ),
             #[cfg(feature = "links")]
-            None => Invocation::Command(holdfast_links_cli::completed(command, &matches, given)),
+            None => {
+                Invocation::Command(holdfast_links_cli::completed(command, &matches, arguments))
+            }
             Some(Err(message)) => {
                 let (group, verb) = matches.subcommand().expect("an operation was named");
                 let verb = verb.subcommand_name().expect("an operation was named");

@@ -114,9 +114,9 @@ impl Serve {
     }
 
     fn apply_to(&self, config: &mut EngineConfig) -> Result<(), ConfigError> {
-        fn set<T: Clone>(target: &mut T, given: &Option<T>) {
-            if let Some(given) = given {
-                target.clone_from(given);
+        fn set<T: Clone>(target: &mut T, value: &Option<T>) {
+            if let Some(value) = value {
+                target.clone_from(value);
             }
         }
         set(&mut config.node.id, &self.id);

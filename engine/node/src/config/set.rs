@@ -264,8 +264,8 @@ mod tests {
         assert_eq!(of("HOLDFAST_API_KEY", "hf_1"), None);
         assert_eq!(of("HOLDFAST_NODE__ID", ""), None);
         assert_eq!(of("OTHER_NODE__ID", "1"), None);
-        let wrong = [of("HOLDFAST_NODE__IDD", "1").expect("a setting")];
-        let error = EngineConfig::parse_with("", Path::new(""), &wrong).expect_err("refused");
+        let invalid = [of("HOLDFAST_NODE__IDD", "1").expect("a setting")];
+        let error = EngineConfig::parse_with("", Path::new(""), &invalid).expect_err("refused");
         assert!(
             error
                 .to_string()

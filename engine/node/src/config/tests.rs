@@ -150,7 +150,7 @@ fn errors_name_file_line_and_key() {
 }
 
 #[test]
-fn what_cannot_work_is_refused() {
+fn what_cannot_work_is_rejected() {
     check_invalid("[node]\nid = 0", "start at 1");
     check_invalid("[cluster]\npeers = { 2 = \"x:1\" }", "lists only 2");
     check_invalid("[cluster]\npeers = { 1 = \"x\" }", "cluster.peers.1");
@@ -225,11 +225,11 @@ fn keys_are_read_strictly() {
         format!("[[auth.keys]]\nid = \"{id}\"\nhash = \"{hash}\"\nscopes = [\"kv:*\"]\n{rest}\n")
     };
     let on = "[auth]\nmode = \"keys\"\n";
-    let one = key(
+    let first = key(
         "000000000000",
         "expires = \"2027-01-01T00:00:00Z\"\nname = \"ci\"",
     );
-    let config = parse(&format!("{on}{one}")).expect("well-formed");
+    let config = parse(&format!("{on}{first}")).expect("well-formed");
     config.validate().expect("works");
     assert_eq!(config.auth.keys[0].name, "ci");
     assert_eq!(
@@ -240,10 +240,10 @@ fn keys_are_read_strictly() {
         Some("2027-01-01T00:00:00Z")
     );
     check_invalid(on, "lists none");
-    check_invalid(&format!("{on}cache_ttl = \"11m\"\n{one}"), "cache_ttl");
-    check_invalid(&one, "auth.mode is none");
-    check_invalid(&format!("{on}{one}{one}"), "twice");
-    let no_scopes = one.replace("\"kv:*\"", "");
+    check_invalid(&format!("{on}cache_ttl = \"11m\"\n{first}"), "cache_ttl");
+    check_invalid(&first, "auth.mode is none");
+    check_invalid(&format!("{on}{first}{first}"), "twice");
+    let no_scopes = first.replace("\"kv:*\"", "");
     check_invalid(&format!("{on}{no_scopes}"), "no scopes");
     check_rejected(
         &format!("{on}{}", key("short", "")),
@@ -254,10 +254,10 @@ fn keys_are_read_strictly() {
         &["`expires`", "2027"],
     );
     check_rejected(
-        &one.replace("kv:*", "kv:reed"),
+        &first.replace("kv:*", "kv:reed"),
         &["`scopes`", "`kv:reed`", "kv:read"],
     );
-    check_rejected(&one.replace("sha256", "md5"), &["`hash`", "sha256"]);
+    check_rejected(&first.replace("sha256", "md5"), &["`hash`", "sha256"]);
     check_rejected("[auth]\nmode = \"key\"", &["`mode`", "keys"]);
     check_rejected(
         &key("000000000000", "scope = 1"),

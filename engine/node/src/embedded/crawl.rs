@@ -3,7 +3,7 @@
 use super::open_data_dir;
 use crate::{bridges::crawl::worker_settings, config::EngineConfig, error::NodeError};
 use holdfast_api::launch::tables_opener;
-use holdfast_cluster::{disk_group::shorten_log, folder::DataFolder};
+use holdfast_cluster::{data_dir::DataDir, disk_group::shorten_log};
 use holdfast_crawl::{Archives, Crawls, GROUP, Worker};
 use holdfast_host::{BoxFuture, Host};
 use holdfast_replica::{Extras, ReplicaHandle};
@@ -13,7 +13,7 @@ use holdfast_tables::TablesHandle;
 /// A crawler embedded in a program, with its own data directory, a replica without peers, and no API.
 pub struct LoneCrawler {
     host: Host,
-    data_dir: DataFolder,
+    data_dir: DataDir,
     replica: ReplicaHandle<()>,
     /// The tables with its jobs and frontier.
     pub tables: TablesHandle,
@@ -57,7 +57,7 @@ impl LoneCrawler {
             };
             let replica = ReplicaHandle::start_with(host.clone(), replica, (), extras).await?;
             let tables = TablesHandle::new(replica.disk(), changed);
-            let _ = tables.standing().wait_for(|standing| standing.leads).await;
+            let _ = tables.standing().wait_for(|status| status.leads).await;
             Ok(LoneCrawler {
                 host,
                 data_dir,

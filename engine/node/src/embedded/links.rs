@@ -2,7 +2,7 @@
 
 use super::open_data_dir;
 use crate::{CATALOG, config::EngineConfig, error::NodeError};
-use holdfast_cluster::folder::DataFolder;
+use holdfast_cluster::data_dir::DataDir;
 use holdfast_host::{BoxFuture, Host};
 use holdfast_kv::Kv;
 use holdfast_links::LinksWorker;
@@ -17,7 +17,7 @@ use holdfast_tables::TablesHandle;
 /// workers, but no HTTP API.
 pub struct Embedded {
     host: Host,
-    data_dir: DataFolder,
+    data_dir: DataDir,
     replica: ReplicaHandle<Kv>,
     tables: TablesHandle,
     links: LinksWorker,
@@ -83,7 +83,7 @@ impl Embedded {
 async fn serve(
     host: &Host,
     config: &EngineConfig,
-    data_dir: &DataFolder,
+    data_dir: &DataDir,
 ) -> Result<(ReplicaHandle<Kv>, TablesHandle, LinksWorker), NodeError> {
     let settings = config.links.load_settings(host).await?;
     let hooks = Hooks::default();

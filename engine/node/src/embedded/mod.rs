@@ -9,11 +9,11 @@ pub use crawl::LoneCrawler;
 pub use links::Embedded;
 
 use crate::{config::EngineConfig, error::NodeError};
-use holdfast_cluster::{bootstrap, folder::DataFolder};
+use holdfast_cluster::{bootstrap, data_dir::DataDir};
 use holdfast_host::Host;
 
 /// Validates a configuration and locks its data directory.
-async fn open_data_dir(host: &Host, config: &EngineConfig) -> Result<DataFolder, NodeError> {
+async fn open_data_dir(host: &Host, config: &EngineConfig) -> Result<DataDir, NodeError> {
     config.validate()?;
     Ok(bootstrap::open_embedded(host, &config.base()).await?)
 }

@@ -51,17 +51,18 @@ pub fn configure_first_start(flags: &Flags, config: &mut EngineConfig) -> Result
         members.insert(name, own.unwrap_or_else(|| listened(config)));
     }
     let Some(own) = members.get(&name[..]) else {
-        let why = format!("couldn't find local name \"{name}\" in it. Set --name to one of these");
-        return Err(flags.fault(CLUSTER, &why));
+        let reason =
+            format!("couldn't find local name \"{name}\" in it. Set --name to one of these");
+        return Err(flags.fault(CLUSTER, &reason));
     };
     if let Some(url) = advertised.filter(|url| !may_be_equal(&url.address, own)) {
-        let why = format!("it lists {name} at {own}, but --{ADVERTISED} is {url}");
-        return Err(flags.fault(CLUSTER, &why));
+        let reason = format!("it lists {name} at {own}, but --{ADVERTISED} is {url}");
+        return Err(flags.fault(CLUSTER, &reason));
     }
     if is_joining(flags)? && members.len() == 1 {
-        let why =
+        let reason =
             "--initial-cluster must list the other members, as printed by `etcdctl member add`";
-        return Err(flags.fault("initial-cluster-state", why));
+        return Err(flags.fault("initial-cluster-state", reason));
     }
     let id = |address: &String| {
         let known = config.cluster.peers.iter().find(|(_, at)| *at == address);
@@ -127,7 +128,7 @@ fn listed<'a>(
     flags: &'a Flags,
     config: &EngineConfig,
 ) -> Result<BTreeMap<&'a str, String>, String> {
-    let invalid = |why: String| flags.fault(CLUSTER, &why);
+    let invalid = |reason: String| flags.fault(CLUSTER, &reason);
     let mut members = BTreeMap::new();
     for member in flags.list(CLUSTER) {
         let parts = member.split_once('=');
@@ -153,10 +154,10 @@ fn listed<'a>(
 
 /// Whether two addresses may be equivalent. Host names are not resolved, because in a new cluster they often do not
 /// resolve yet.
-fn may_be_equal(one: &str, other: &str) -> bool {
+fn may_be_equal(left: &str, other: &str) -> bool {
     let port = |address: &str| address.rsplit_once(':').map(|(_, port)| port.to_owned());
-    match [one, other].map(str::parse::<std::net::SocketAddr>) {
-        [Ok(one), Ok(other)] => one == other,
-        _ => port(one) == port(other),
+    match [left, other].map(str::parse::<std::net::SocketAddr>) {
+        [Ok(left), Ok(other)] => left == other,
+        _ => port(left) == port(other),
     }
 }

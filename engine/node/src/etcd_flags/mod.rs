@@ -4,8 +4,9 @@
 pub mod members;
 mod settings;
 
+pub use crate::compat::etcd_flags_aliases::*;
 pub use crate::compat::etcd_settings::*;
-pub use holdfast_etcd_flags::{Asked, Flags, help, version};
+pub use holdfast_etcd_flags::{Flags, Invocation, help, version};
 pub use settings::EtcdSettings;
 
 /// The certificate of `--auto-tls` in the data directory, where etcd has it too.

@@ -97,8 +97,8 @@ impl EtcdSettings {
             if flags.switch("peer-client-cert-auth") == Some(true)
                 || is_given(&["peer-trusted-ca-file"])
             {
-                let why = "it authenticates no member, so it excludes --peer-client-cert-auth and --peer-trusted-ca-file";
-                return Err(flags.fault("peer-auto-tls", why));
+                let reason = "it authenticates no member, so it excludes --peer-client-cert-auth and --peer-trusted-ca-file";
+                return Err(flags.fault("peer-auto-tls", reason));
             }
             peer_tls.cluster_key = Some(node.data.join(AUTO_CLUSTER_KEY));
             self.warnings.push(
@@ -113,8 +113,8 @@ impl EtcdSettings {
         let metrics = Listening::of(flags, "listen-metrics-urls")?;
         let config = &mut self.config;
         if metrics.is_secure {
-            let why = "these URLs do not support TLS: use http, or read /metrics from an https client URL";
-            return Err(flags.fault("listen-metrics-urls", why));
+            let reason = "these URLs do not support TLS: use http, or read /metrics from an https client URL";
+            return Err(flags.fault("listen-metrics-urls", reason));
         }
         if !metrics.sockets.is_empty() {
             config.etcd.listen_metrics = metrics.sockets;
@@ -154,7 +154,7 @@ impl EtcdSettings {
             origins if origins.contains(&"*") && !config.auth.is_on() => self.warnings.push(
                 "--cors `*` has no effect: list the sites whose pages may call this member".into(),
             ),
-            origins => config.http.origins = origins.iter().map(|&one| one.into()).collect(),
+            origins => config.http.origins = origins.iter().map(|&origin| origin.into()).collect(),
         }
         Ok(())
     }
@@ -186,14 +186,14 @@ impl EtcdSettings {
         }
         if let Some(name) = flags.text("peer-cert-allowed-hostname") {
             if tls.cert.is_none() {
-                let why = "this requires https in --listen-peer-urls, and --peer-cert-file";
-                return Err(flags.fault("peer-cert-allowed-hostname", why));
+                let reason = "this requires https in --listen-peer-urls, and --peer-cert-file";
+                return Err(flags.fault("peer-cert-allowed-hostname", reason));
             }
             tls.name = Some(name.to_owned());
         }
         if flags.switch("peer-client-cert-auth") == Some(true) && !(tls.is_on() && tls.required) {
-            let why = "this requires https in --listen-peer-urls, and --peer-cert-file";
-            return Err(flags.fault("peer-client-cert-auth", why));
+            let reason = "this requires https in --listen-peer-urls, and --peer-cert-file";
+            return Err(flags.fault("peer-client-cert-auth", reason));
         }
         if let Some(open) = open.filter(|_| !tls.is_on()) {
             node.insecure_peers = true;
@@ -216,8 +216,8 @@ impl EtcdSettings {
                 "https in --listen-peer-urls, and --peer-cert-file",
             ),
         ] {
-            let given = names.into_iter().find(|name| flags.text(name).is_some());
-            if let (Some(name), None) = (given, file) {
+            let present = names.into_iter().find(|name| flags.text(name).is_some());
+            if let (Some(name), None) = (present, file) {
                 return Err(flags.fault(name, &format!("this requires {required}")));
             }
         }
@@ -309,8 +309,8 @@ impl EtcdSettings {
             return Err(flags.fault("election-timeout", "it must be at most 50000 milliseconds"));
         }
         set(&mut raft.pre_vote, flags.switch("pre-vote"));
-        let kept = flags.count("experimental-snapshot-catchup-entries")?;
-        set(&mut raft.keep_entries, kept);
+        let retained = flags.count("experimental-snapshot-catchup-entries")?;
+        set(&mut raft.keep_entries, retained);
         if flags.number("snapshot-count") != Some(0) {
             set(&mut raft.snapshot_entries, flags.count("snapshot-count")?);
         }
@@ -415,15 +415,15 @@ fn verify_clients(flags: &Flags, config: &mut EngineConfig) -> Result<(), String
         return Err(flags.fault("client-cert-auth", "this requires --trusted-ca-file"));
     }
     if flags.text("trusted-ca-file").is_some() && !tls.is_on() {
-        let why = "this requires https in --listen-client-urls, and --cert-file";
-        return Err(flags.fault("trusted-ca-file", why));
+        let reason = "this requires https in --listen-client-urls, and --cert-file";
+        return Err(flags.fault("trusted-ca-file", reason));
     }
     Ok(())
 }
 
-fn set<T>(target: &mut T, given: Option<impl Into<T>>) {
-    if let Some(given) = given {
-        *target = given.into();
+fn set<T>(target: &mut T, value: Option<impl Into<T>>) {
+    if let Some(value) = value {
+        *target = value.into();
     }
 }
 
@@ -440,8 +440,8 @@ fn take_files<const N: usize>(
     files: [(&str, &mut Option<PathBuf>); N],
 ) -> Result<Option<String>, String> {
     if !listening.is_secure {
-        let given = files.iter().find(|(name, _)| flags.text(name).is_some());
-        return Ok(given.map(|(name, _)| {
+        let present = files.iter().find(|(name, _)| flags.text(name).is_some());
+        return Ok(present.map(|(name, _)| {
             format!("TLS is disabled despite --{name}, because --{urls} does not use https")
         }));
     }

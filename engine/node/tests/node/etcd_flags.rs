@@ -2,7 +2,7 @@
 
 use holdfast_etcd_flags::{
     file,
-    flags::{Asked, Flags, duration},
+    flags::{Flags, Invocation, duration},
     help,
     table::{Class, FLAGS},
 };
@@ -28,8 +28,8 @@ fn flags(line: &str) -> Result<(Flags, Vec<Setting>), String> {
     let own = variables
         .iter()
         .filter_map(|(n, v)| Setting::of_variable(n, v));
-    match Asked::read(&words[count..], &variables)? {
-        Asked::Run(flags) => Ok((
+    match Invocation::read(&words[count..], &variables)? {
+        Invocation::Run(flags) => Ok((
             flags.effective(|_| unreachable!("no file is named"))?,
             own.collect(),
         )),
@@ -70,9 +70,9 @@ fn the_defaults_are_etcds() {
 
 #[test]
 fn gos_spellings_and_variables_say_the_same() {
-    let wanted = config("--name=a --pre-vote=false --snapshot-count=7");
-    assert_eq!(wanted.node.data, Path::new("a.etcd"));
-    assert!(!wanted.raft.pre_vote && wanted.raft.snapshot_entries == 7);
+    let expected = config("--name=a --pre-vote=false --snapshot-count=7");
+    assert_eq!(expected.node.data, Path::new("a.etcd"));
+    assert!(!expected.raft.pre_vote && expected.raft.snapshot_entries == 7);
     for line in [
         "-name a -pre-vote=F --snapshot-count 7",
         "--name b -name=a --pre-vote --pre-vote=0 -snapshot-count +7 --",
@@ -82,7 +82,7 @@ fn gos_spellings_and_variables_say_the_same() {
          ETCD_HOME=/ ETCD_CONF_FILE=a --name a --pre-vote=false --snapshot-count 7 --max-wals 3 --client-cert-auth=false \
          --proxy off --experimental-corrupt-check-time 0s --wal-dir=",
     ] {
-        assert_eq!(config(line), wanted, "{line}");
+        assert_eq!(config(line), expected, "{line}");
     }
 }
 
@@ -92,8 +92,8 @@ fn the_names_and_feature_gates_of_etcd_3_6_are_those_of_3_5() {
         config("--watch-progress-notify-interval=7s --feature-gates=InitialCorruptCheck=true"),
         config("--experimental-watch-progress-notify-interval=7s"),
     );
-    let kept = config("ETCD_SNAPSHOT_CATCHUP_ENTRIES=9").raft.keep_entries;
-    assert_eq!(kept, 9);
+    let retained = config("ETCD_SNAPSHOT_CATCHUP_ENTRIES=9").raft.keep_entries;
+    assert_eq!(retained, 9);
     for (gates, message) in [
         ("CompactHashCheck=true", "is not supported"),
         ("Other=true", "unknown feature gate `Other`"),
@@ -121,11 +121,11 @@ fn durations_are_gos() {
 
 #[test]
 fn limits_and_compaction_reach_the_node() {
-    let taken = config(
+    let parsed = config(
         "--quota-backend-bytes 8000 --max-txn-ops 9 --max-request-bytes 33554432 --heartbeat-interval 50 --election-timeout 500 \
          --auth-token-ttl 4 --bcrypt-cost 9 --experimental-watch-progress-notify-interval 5s --auto-compaction-retention 2",
     );
-    let (kv, etcd, raft) = (taken.kv, taken.etcd, taken.raft);
+    let (kv, etcd, raft) = (parsed.kv, parsed.etcd, parsed.raft);
     assert_eq!((kv.quota_bytes, kv.history_bytes), (8000, 8000));
     assert_eq!((etcd.max_txn_ops, etcd.request_bytes), (9, 7 << 20));
     assert_eq!(etcd.password_rounds, 50_000);
@@ -157,10 +157,10 @@ fn an_open_address_is_taken_with_a_warning_unless_it_has_tls() {
         config.etcd.listen,
         ["0.0.0.0:2".parse().expect("an address")]
     );
-    assert!(matches!(&warnings[..], [one] if one.contains("0.0.0.0:2, which has no TLS")));
+    assert!(matches!(&warnings[..], [warning] if warning.contains("0.0.0.0:2, which has no TLS")));
     config.node.insecure = false;
-    let refused = config.validate().expect_err("it is open").message;
-    assert!(refused.starts_with("etcd.listen is 0.0.0.0:2"), "{refused}");
+    let message = config.validate().expect_err("it is open").message;
+    assert!(message.starts_with("etcd.listen is 0.0.0.0:2"), "{message}");
     let secure = settings(
         "--listen-client-urls https://[::]:1 --cert-file c --key-file k --listen-peer-urls https://0.0.0.0:2 --peer-cert-file pc \
          --peer-key-file pk --peer-trusted-ca-file ca --peer-client-cert-auth --peer-cert-allowed-hostname member",
@@ -192,7 +192,7 @@ fn the_flags_of_a_hardened_cluster_reach_the_node() {
 }
 
 #[test]
-fn members_get_their_ids_from_their_urls_and_a_folder_keeps_them() {
+fn members_get_their_ids_from_their_urls_and_a_directory_keeps_them() {
     let line = "--name b --initial-cluster a=http://a:1,b=http://b:2 --initial-cluster-token t";
     let first = config(line);
     assert_eq!(first.node.id, member_id("b:2"));

@@ -193,8 +193,8 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
         for siblings in self.keys.values_mut() {
             let mut entries: Vec<_> = siblings.clock.iter().map(|(name, n)| (n, *name)).collect();
             entries.sort_unstable_by(|a, b| b.cmp(a));
-            let kept = entries.into_iter().take(2).map(|(n, name)| (name, n));
-            siblings.clock = kept.collect();
+            let retained = entries.into_iter().take(2).map(|(n, name)| (name, n));
+            siblings.clock = retained.collect();
         }
     }
 }

@@ -72,7 +72,7 @@ impl<N: Ord + Clone, V: Clone> Siblings<N, V> {
         let is_known = |dot: &(N, u64)| self.clock.covers(dot) || stable.covers(dot);
         let new = other.values.iter().filter(|(dot, _)| !is_known(dot));
         let new: Vec<_> = new.cloned().collect();
-        let has = |dot: &(N, u64)| other.values.iter().any(|(one, _)| one == dot);
+        let has = |dot: &(N, u64)| other.values.iter().any(|(candidate, _)| candidate == dot);
         let is_removed =
             |dot: &(N, u64)| (other.clock.covers(dot) || others.covers(dot)) && !has(dot);
         self.values.retain(|(dot, _)| !is_removed(dot));

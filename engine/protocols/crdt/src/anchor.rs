@@ -1,12 +1,12 @@
 //! Positions that survive edits, such as cursors.
 
-use crate::{Document, Id, Place, item::NONE};
+use crate::{Document, Id, TypeRef, item::NONE};
 use serde_json::{Value, json};
 
 /// A position next to a character or value that stays attached to it through concurrent inserts and deletes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Anchor {
-    place: Place,
+    target: TypeRef,
     /// The unit to its right, or `None` at the end.
     unit: Option<Id>,
 }
@@ -15,9 +15,9 @@ impl Anchor {
     /// Serializes the anchor in the Yjs format (`relativePositionToJSON`), for sharing cursors with Yjs clients.
     pub fn to_json(&self) -> Value {
         let id = |id: &Id| json!({"client": id.client, "clock": id.clock});
-        let (kind, name) = match &self.place {
-            Place::Root(name) => (Value::Null, json!(name)),
-            Place::Unit(unit) => (id(unit), Value::Null),
+        let (kind, name) = match &self.target {
+            TypeRef::Root(name) => (Value::Null, json!(name)),
+            TypeRef::Unit(unit) => (id(unit), Value::Null),
         };
         json!({"type": kind, "tname": name, "item": self.unit.as_ref().map(id), "assoc": 0})
     }
@@ -31,19 +31,19 @@ impl Anchor {
             })
         };
         let unit = json.get("item").and_then(id);
-        let place = match json.get("tname").and_then(Value::as_str) {
-            Some(name) => Place::from(name),
-            None => Place::Unit(json.get("type").and_then(id)?),
+        let target = match json.get("tname").and_then(Value::as_str) {
+            Some(name) => TypeRef::from(name),
+            None => TypeRef::Unit(json.get("type").and_then(id)?),
         };
-        Some(Anchor { place, unit })
+        Some(Anchor { target, unit })
     }
 }
 
 impl Document {
     /// Creates an anchor at a position in a text, array or XML node. Positions past the end are clamped to the end.
-    pub fn anchor(&self, place: &Place, position: u32) -> Anchor {
+    pub fn anchor(&self, target: &TypeRef, position: u32) -> Anchor {
         let list = self
-            .find_type(place)
+            .find_type(target)
             .map_or(NONE, |found| self.types[found as usize].list);
         let mut left = position;
         let unit = self.items_of(list).find_map(|item| match item.count() {
@@ -57,7 +57,7 @@ impl Document {
             }
         });
         Anchor {
-            place: place.clone(),
+            target: target.clone(),
             unit,
         }
     }
@@ -65,7 +65,7 @@ impl Document {
     /// Returns the current position of an anchor, or `None` if its unit is unknown or its container no longer exists.
     pub fn position(&self, anchor: &Anchor) -> Option<u32> {
         let Some(id) = anchor.unit else {
-            return Some(self.length(&anchor.place));
+            return Some(self.length(&anchor.target));
         };
         let client = self.number(id.client).filter(|_| self.has(id))?;
         let number = self.clients[client as usize].find(id.clock);

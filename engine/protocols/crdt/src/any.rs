@@ -209,7 +209,7 @@ impl From<&Value> for Any {
             Value::Null => Any::Null,
             Value::Bool(value) => Any::Bool(*value),
             Value::Number(number) => match number.as_i64() {
-                Some(whole) if whole.unsigned_abs() > MAX_EXACT as u64 => Any::BigInt(whole),
+                Some(integer) if integer.unsigned_abs() > MAX_EXACT as u64 => Any::BigInt(integer),
                 _ => Any::Number(number.as_f64().unwrap_or(f64::NAN)),
             },
             Value::String(text) => Any::Text(text.clone()),

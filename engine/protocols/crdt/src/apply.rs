@@ -59,14 +59,14 @@ impl Document {
         while self
             .waiting
             .iter()
-            .any(|one| one.missing.iter().any(|id| self.has(*id)))
+            .any(|entry| entry.missing.iter().any(|id| self.has(*id)))
         {
             self.retries += 1;
             let waiting = std::mem::take(&mut self.waiting);
             let mut all = Update::default();
-            for one in &waiting {
+            for entry in &waiting {
                 let update =
-                    Update::decode(&one.update).expect("pending updates were encoded locally");
+                    Update::decode(&entry.update).expect("pending updates were encoded locally");
                 all.blocks.extend(update.blocks);
                 for (client, ranges) in update.deletions.0 {
                     all.deletions.0.entry(client).or_default().extend(ranges);
@@ -122,7 +122,7 @@ impl Document {
 
     /// Returns the pending updates whose dependencies are missing. They must be stored with the document.
     pub fn waiting(&self) -> impl Iterator<Item = &[u8]> {
-        self.waiting.iter().map(|one| &one.update[..])
+        self.waiting.iter().map(|entry| &entry.update[..])
     }
 
     /// Returns a number that grows whenever an update unblocks [waiting](Document::waiting) ones.
@@ -173,7 +173,7 @@ impl Document {
                 let known = self.known(client);
                 ready.extend(
                     list.extract_if(.., |(clock, _)| *clock < known)
-                        .map(|one| one.1),
+                        .map(|entry| entry.1),
                 );
             }
         }
@@ -197,8 +197,8 @@ impl Document {
             deletions,
         };
         let update = rest.encode();
-        let kept: usize = self.waiting.iter().map(|one| one.update.len()).sum();
-        if kept + update.len() > MAX_PENDING_BYTES {
+        let waiting_bytes: usize = self.waiting.iter().map(|entry| entry.update.len()).sum();
+        if waiting_bytes + update.len() > MAX_PENDING_BYTES {
             return Err(ApplyError::TooMuchWaits);
         }
         self.waiting.push(Waiting { update, missing });

@@ -34,7 +34,7 @@ impl Document {
             listed + gone.count(),
             "every item is accounted for"
         );
-        let mut held = 0;
+        let mut live_bytes = 0;
         for units in &self.clients {
             let mut clock = 0;
             for number in units.from(0) {
@@ -42,11 +42,11 @@ impl Document {
                 assert_eq!(item.first.clock, clock, "{item:?}");
                 clock = item.end();
                 if !item.is_deleted() && item.kind != Kind::Type {
-                    held += item.bytes as usize;
+                    live_bytes += item.bytes as usize;
                 }
             }
             assert_eq!(clock, units.known);
         }
-        assert_eq!(held + self.garbage, self.content.len());
+        assert_eq!(live_bytes + self.garbage, self.content.len());
     }
 }

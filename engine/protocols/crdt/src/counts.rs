@@ -46,7 +46,7 @@ impl Node {
     fn index_of(&self, child: u32) -> usize {
         let index = self.children[..self.width()]
             .iter()
-            .position(|one| *one == child);
+            .position(|candidate| *candidate == child);
         index.expect("a node is listed in its parent")
     }
 
@@ -231,26 +231,28 @@ impl Counts {
     pub fn position(&self, leaf: u32, item: u32) -> u32 {
         let (mut child, mut node, mut before) = (item, leaf, 0);
         while node != NONE {
-            let here = &self.nodes[node as usize];
-            before += here.counts[..here.index_of(child)].iter().sum::<u32>();
-            (child, node) = (node, here.parent);
+            let current = &self.nodes[node as usize];
+            before += current.counts[..current.index_of(child)]
+                .iter()
+                .sum::<u32>();
+            (child, node) = (node, current.parent);
         }
         before
     }
 
     /// Returns whether the first item precedes the second. Each is given with its leaf.
-    pub fn is_before(&self, one: (u32, u32), other: (u32, u32)) -> bool {
+    pub fn is_before(&self, this: (u32, u32), other: (u32, u32)) -> bool {
         let path = |(leaf, item): (u32, u32)| {
             let (mut child, mut node, mut indexes) = (item, leaf, Vec::new());
             while node != NONE {
-                let here = &self.nodes[node as usize];
-                indexes.push(here.index_of(child));
-                (child, node) = (node, here.parent);
+                let current = &self.nodes[node as usize];
+                indexes.push(current.index_of(child));
+                (child, node) = (node, current.parent);
             }
             indexes.reverse();
             indexes
         };
-        path(one) < path(other)
+        path(this) < path(other)
     }
 }
 

@@ -49,19 +49,19 @@ impl Document {
 
     /// Merges two adjacent deleted items if their clocks are consecutive and their origins match.
     fn absorb(&mut self, left: u32, right: u32) -> bool {
-        let (one, other) = (self.items[left as usize], self.items[right as usize]);
-        let follows = one.kind == Kind::Deleted
+        let (this, other) = (self.items[left as usize], self.items[right as usize]);
+        let follows = this.kind == Kind::Deleted
             && other.kind == Kind::Deleted
-            && other.origin == one.last()
-            && one.first.client == other.first.client
-            && one.end() == other.first.clock
-            && one.right_origin == other.right_origin;
+            && other.origin == this.last()
+            && this.first.client == other.first.client
+            && this.end() == other.first.clock
+            && this.right_origin == other.right_origin;
         if !follows {
             return false;
         }
         self.items[left as usize].length += other.length;
         self.items[left as usize].right = other.right;
-        let list = &mut self.lists[one.list as usize];
+        let list = &mut self.lists[this.list as usize];
         match other.right {
             NONE => list.last = left,
             next => self.items[next as usize].left = left,
@@ -70,7 +70,7 @@ impl Document {
         if let Some(counts) = &mut list.counts {
             counts.remove(other.leaf, right);
         }
-        self.clients[one.first.client as usize].remove(other.first.clock);
+        self.clients[this.first.client as usize].remove(other.first.clock);
         self.items.remove(right as usize);
         true
     }
@@ -94,9 +94,9 @@ impl Document {
                             _ => self.garbage += item.bytes as usize,
                         }
                     }
-                    let kept = &mut self.items[number as usize];
-                    (kept.kind, kept.list) = (Kind::Gone, NONE);
-                    (kept.origin, kept.right_origin) = (NOTHING, NOTHING);
+                    let collected = &mut self.items[number as usize];
+                    (collected.kind, collected.list) = (Kind::Gone, NONE);
+                    (collected.origin, collected.right_origin) = (NOTHING, NOTHING);
                     self.merge_collected(number);
                 }
             }

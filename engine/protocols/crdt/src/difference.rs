@@ -1,7 +1,7 @@
 //! Compares a text with an earlier state of the same document.
 
 use crate::{
-    Document, Id, Place,
+    Document, Id, TypeRef,
     item::Item,
     update::{Kind, cut},
 };
@@ -27,10 +27,10 @@ impl Changed {
 
 impl Document {
     /// Compares a text with an earlier state of this document, by character identity and not by content.
-    pub fn changes_since(&self, earlier: &Document, place: &Place) -> Vec<Changed> {
+    pub fn changes_since(&self, earlier: &Document, target: &TypeRef) -> Vec<Changed> {
         let mut segments: Vec<Changed> = Vec::new();
         let Some(list) = self
-            .find_type(place)
+            .find_type(target)
             .map(|found| self.types[found as usize].list)
         else {
             return segments;
@@ -82,7 +82,7 @@ impl Document {
 
     /// Returns the part of a text item between two clocks.
     fn part(&self, item: &Item, from: u32, to: u32) -> String {
-        let (_, rest) = cut(Kind::Text, self.held(item), from - item.first.clock);
+        let (_, rest) = cut(Kind::Text, self.bytes_of(item), from - item.first.clock);
         let (part, _) = cut(Kind::Text, &rest, to - from);
         String::from_utf8(part.into_owned()).expect("texts are UTF-8")
     }

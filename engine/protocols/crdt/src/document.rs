@@ -191,16 +191,16 @@ impl Document {
         right.first.clock += units;
         right.origin = left.last();
         if !left.is_deleted() {
-            match cut(left.kind, self.held(&left), units) {
-                (Cow::Borrowed(one), _) => {
-                    let kept = one.len() as u32;
-                    (right.begin, right.bytes) = (left.begin + kept, left.bytes - kept);
-                    left.bytes = kept;
+            match cut(left.kind, self.bytes_of(&left), units) {
+                (Cow::Borrowed(head), _) => {
+                    let head_bytes = head.len() as u32;
+                    (right.begin, right.bytes) = (left.begin + head_bytes, left.bytes - head_bytes);
+                    left.bytes = head_bytes;
                 }
-                (Cow::Owned(one), other) => {
+                (Cow::Owned(head), other) => {
                     let other = other.into_owned();
                     self.garbage += left.bytes as usize;
-                    (left.begin, left.bytes) = self.store(&one);
+                    (left.begin, left.bytes) = self.store(&head);
                     (right.begin, right.bytes) = self.store(&other);
                 }
             }
@@ -240,7 +240,7 @@ impl Document {
     }
 
     /// Returns the bytes of an item.
-    pub(crate) fn held(&self, item: &Item) -> &[u8] {
+    pub(crate) fn bytes_of(&self, item: &Item) -> &[u8] {
         &self.content[item.begin as usize..][..item.bytes as usize]
     }
 
@@ -267,10 +267,10 @@ impl Document {
             Kind::Type => (self.create(bytes), 0),
             _ => self.store(bytes),
         };
-        let here = &mut self.lists[list as usize];
+        let entry = &mut self.lists[list as usize];
         (item.list, item.left) = (list, left);
         item.right = match left {
-            NONE => here.first,
+            NONE => entry.first,
             left => self.items[left as usize].right,
         };
         let number = self.items.insert(item) as u32;
@@ -278,17 +278,17 @@ impl Document {
             self.types[item.begin as usize].item = number;
         }
         match left {
-            NONE => here.first = number,
+            NONE => entry.first = number,
             left => self.items[left as usize].right = number,
         }
         match item.right {
-            NONE => here.last = number,
+            NONE => entry.last = number,
             right => self.items[right as usize].left = number,
         }
-        here.items += 1;
-        here.length += item.count();
-        here.marks += u32::from(item.kind == Kind::Format);
-        if let Some(counts) = &mut here.counts {
+        entry.items += 1;
+        entry.length += item.count();
+        entry.marks += u32::from(item.kind == Kind::Format);
+        if let Some(counts) = &mut entry.counts {
             let after = (left != NONE).then(|| (self.items[left as usize].leaf, left));
             let items = &mut self.items;
             counts.insert(after, number, item.count(), &mut |item, leaf| {
@@ -296,7 +296,7 @@ impl Document {
             });
         }
         self.clients[item.first.client as usize].push(item.first.clock, number);
-        if here.key.is_some() {
+        if entry.key.is_some() {
             // Only the last value of a map entry stays visible.
             let outdated = match item.right {
                 NONE => left,
@@ -327,9 +327,9 @@ impl Document {
                 if grown.bytes > MAX_MOVED_BYTES {
                     return false;
                 }
-                let held = self.held(&grown).to_vec();
-                self.garbage += held.len();
-                grown.begin = self.store(&held).0;
+                let existing = self.bytes_of(&grown).to_vec();
+                self.garbage += existing.len();
+                grown.begin = self.store(&existing).0;
             }
             grown.bytes += self.store(bytes).1;
         }
@@ -392,9 +392,9 @@ impl Document {
             if item.is_deleted() || item.kind == Kind::Type {
                 continue;
             }
-            let held = &self.content[item.begin as usize..][..item.bytes as usize];
+            let bytes = &self.content[item.begin as usize..][..item.bytes as usize];
             item.begin = content.len() as u32;
-            content.extend_from_slice(held);
+            content.extend_from_slice(bytes);
         }
         (self.content, self.garbage) = (content, 0);
     }

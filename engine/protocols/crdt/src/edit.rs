@@ -16,16 +16,16 @@ const MAX_LINEAR_ITEMS: u32 = 32;
 
 /// A reference to a text, map, array or XML node in a document.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum TypeRef {
     /// The root type with this name. It is created on first use.
     Root(String),
     /// A nested type, identified by its unit.
     Unit(Id),
 }
 
-impl From<&str> for Place {
-    fn from(name: &str) -> Place {
-        Place::Root(name.to_owned())
+impl From<&str> for TypeRef {
+    fn from(name: &str) -> TypeRef {
+        TypeRef::Root(name.to_owned())
     }
 }
 
@@ -83,11 +83,11 @@ impl Document {
         }
     }
 
-    /// Returns the type that `place` refers to, if it exists.
-    pub(crate) fn find_type(&self, place: &Place) -> Option<u32> {
-        match place {
-            Place::Root(name) => self.roots.get(&name[..]).copied(),
-            Place::Unit(id) => {
+    /// Returns the type that `target` refers to, if it exists.
+    pub(crate) fn find_type(&self, target: &TypeRef) -> Option<u32> {
+        match target {
+            TypeRef::Root(name) => self.roots.get(&name[..]).copied(),
+            TypeRef::Unit(id) => {
                 let client = &self.clients[self.number(id.client)? as usize];
                 if id.clock >= client.known {
                     return None;
@@ -119,16 +119,16 @@ impl Document {
 
     /// Returns the item that ends at `position`, splitting an item if necessary.
     fn before(&mut self, list: u32, position: u32) -> Result<u32, EditError> {
-        let here = &self.lists[list as usize];
-        let length = here.length;
+        let entry = &self.lists[list as usize];
+        let length = entry.length;
         let Some(mut within) = position.checked_sub(1) else {
             return Ok(NONE);
         };
         if within >= length {
             return Err(EditError::TooFar { length });
         }
-        let mut found = here.first;
-        if here.items <= MAX_LINEAR_ITEMS && here.counts.is_none() {
+        let mut found = entry.first;
+        if entry.items <= MAX_LINEAR_ITEMS && entry.counts.is_none() {
             while within >= self.items[found as usize].count() {
                 within -= self.items[found as usize].count();
                 found = self.items[found as usize].right;
@@ -151,8 +151,12 @@ impl Document {
         if units >= item.length {
             return item.length;
         }
-        let is_whole =
-            |units| matches!(cut(item.kind, self.held(&item), units).0, Cow::Borrowed(_));
+        let is_whole = |units| {
+            matches!(
+                cut(item.kind, self.bytes_of(&item), units).0,
+                Cow::Borrowed(_)
+            )
+        };
         let units = units + u32::from(!is_whole(units));
         if units < item.length {
             self.split(number, units);
@@ -171,8 +175,8 @@ impl Edit<'_> {
     ///
     /// # Errors
     /// Fails if the target does not exist or the position is out of range.
-    pub fn write(&mut self, place: &Place, position: u32, text: &str) -> Result<(), EditError> {
-        self.insert_at(place, position, Kind::Text, units(text), text.as_bytes())
+    pub fn write(&mut self, target: &TypeRef, position: u32, text: &str) -> Result<(), EditError> {
+        self.insert_at(target, position, Kind::Text, units(text), text.as_bytes())
     }
 
     /// Inserts text with exactly the given marks.
@@ -181,18 +185,18 @@ impl Edit<'_> {
     /// Fails if the target does not exist or the position is out of range.
     pub fn write_marked(
         &mut self,
-        place: &Place,
+        target: &TypeRef,
         position: u32,
         text: &str,
         marks: &Marks,
     ) -> Result<(), EditError> {
-        let mut cursor = self.cursor(place, position)?;
-        let mut wanted = marks.clone();
+        let mut cursor = self.cursor(target, position)?;
+        let mut desired = marks.clone();
         for name in cursor.marks.keys() {
-            wanted.entry(name.clone()).or_insert(Value::Null);
+            desired.entry(name.clone()).or_insert(Value::Null);
         }
-        self.pass_marks(&mut cursor, &wanted);
-        let before = self.put_marks(&mut cursor, &wanted);
+        self.pass_marks(&mut cursor, &desired);
+        let before = self.put_marks(&mut cursor, &desired);
         let length = units(text);
         if length > 0 {
             cursor.left = self.insert(
@@ -213,17 +217,17 @@ impl Edit<'_> {
     /// Fails if the target does not exist or the range is out of bounds.
     pub fn mark(
         &mut self,
-        place: &Place,
+        target: &TypeRef,
         position: u32,
         length: u32,
         name: &str,
         value: &Value,
     ) -> Result<(), EditError> {
-        self.reach(place, position, length)?;
-        let mut cursor = self.cursor(place, position)?;
-        let wanted = Marks::from([(name.to_owned(), value.clone())]);
-        self.pass_marks(&mut cursor, &wanted);
-        let mut before = self.put_marks(&mut cursor, &wanted);
+        self.reach(target, position, length)?;
+        let mut cursor = self.cursor(target, position)?;
+        let desired = Marks::from([(name.to_owned(), value.clone())]);
+        self.pass_marks(&mut cursor, &desired);
+        let mut before = self.put_marks(&mut cursor, &desired);
         let mut left = length;
         while let Some((number, item)) = self.next(&cursor) {
             let is_mark = item.is_deleted() || item.kind == Kind::Format;
@@ -259,22 +263,32 @@ impl Edit<'_> {
     ///
     /// # Errors
     /// Fails if the target does not exist or the position is out of range.
-    pub fn embed(&mut self, place: &Place, position: u32, value: &Value) -> Result<(), EditError> {
+    pub fn embed(
+        &mut self,
+        target: &TypeRef,
+        position: u32,
+        value: &Value,
+    ) -> Result<(), EditError> {
         let mut bytes = Vec::new();
         put_buffer(&mut bytes, value.to_string().as_bytes());
-        self.insert_at(place, position, Kind::Embed, 1, &bytes)
+        self.insert_at(target, position, Kind::Embed, 1, &bytes)
     }
 
     /// Inserts values into an array.
     ///
     /// # Errors
     /// Fails if the target does not exist or the position is out of range.
-    pub fn push(&mut self, place: &Place, position: u32, values: &[Any]) -> Result<(), EditError> {
+    pub fn push(
+        &mut self,
+        target: &TypeRef,
+        position: u32,
+        values: &[Any],
+    ) -> Result<(), EditError> {
         let mut bytes = Vec::new();
         for value in values {
             value.write(&mut bytes);
         }
-        self.insert_at(place, position, Kind::Any, values.len() as u32, &bytes)
+        self.insert_at(target, position, Kind::Any, values.len() as u32, &bytes)
     }
 
     /// Inserts a new text, map, array or XML node into an array or an XML node.
@@ -283,23 +297,28 @@ impl Edit<'_> {
     /// Fails if the target does not exist or the position is out of range.
     pub fn push_type(
         &mut self,
-        place: &Place,
+        target: &TypeRef,
         position: u32,
         shape: Shape<'_>,
-    ) -> Result<Place, EditError> {
+    ) -> Result<TypeRef, EditError> {
         let mut bytes = Vec::new();
         shape.write(&mut bytes);
         let new = self.next_unit();
-        self.insert_at(place, position, Kind::Type, 1, &bytes)?;
-        Ok(Place::Unit(new))
+        self.insert_at(target, position, Kind::Type, 1, &bytes)?;
+        Ok(TypeRef::Unit(new))
     }
 
     /// Deletes a range of units from a text, an array or an XML node.
     ///
     /// # Errors
     /// Fails if the range is out of bounds.
-    pub fn delete(&mut self, place: &Place, position: u32, length: u32) -> Result<(), EditError> {
-        let list = self.reach(place, position, length)?;
+    pub fn delete(
+        &mut self,
+        target: &TypeRef,
+        position: u32,
+        length: u32,
+    ) -> Result<(), EditError> {
+        let list = self.reach(target, position, length)?;
         let mut cursor = Cursor {
             list,
             left: self.document.before(list, position)?,
@@ -322,10 +341,10 @@ impl Edit<'_> {
     ///
     /// # Errors
     /// Fails if the map does not exist.
-    pub fn set(&mut self, place: &Place, key: &str, value: &Any) -> Result<(), EditError> {
+    pub fn set(&mut self, target: &TypeRef, key: &str, value: &Any) -> Result<(), EditError> {
         let mut bytes = Vec::new();
         value.write(&mut bytes);
-        self.set_member(place, key, Kind::Any, &bytes)
+        self.set_member(target, key, Kind::Any, &bytes)
     }
 
     /// Sets a member of a map to a new text, map or array.
@@ -334,23 +353,23 @@ impl Edit<'_> {
     /// Fails if the map does not exist.
     pub fn set_type(
         &mut self,
-        place: &Place,
+        target: &TypeRef,
         key: &str,
         shape: Shape<'_>,
-    ) -> Result<Place, EditError> {
+    ) -> Result<TypeRef, EditError> {
         let mut bytes = Vec::new();
         shape.write(&mut bytes);
         let new = self.next_unit();
-        self.set_member(place, key, Kind::Type, &bytes)?;
-        Ok(Place::Unit(new))
+        self.set_member(target, key, Kind::Type, &bytes)?;
+        Ok(TypeRef::Unit(new))
     }
 
     /// Removes a member from a map.
     ///
     /// # Errors
     /// Fails if the map does not exist.
-    pub fn unset(&mut self, place: &Place, key: &str) -> Result<(), EditError> {
-        let owner = self.owner(place)?;
+    pub fn unset(&mut self, target: &TypeRef, key: &str) -> Result<(), EditError> {
+        let owner = self.owner(target)?;
         if let Some(list) = self.document.types[owner as usize].members.get(key) {
             let last = self.document.lists[*list as usize].last;
             self.document.delete(last);
@@ -386,19 +405,19 @@ impl Edit<'_> {
         }
     }
 
-    pub(crate) fn owner(&mut self, place: &Place) -> Result<u32, EditError> {
+    pub(crate) fn owner(&mut self, target: &TypeRef) -> Result<u32, EditError> {
         // Invalidate the cached tree, which this edit may change.
         self.tree = None;
-        match (place, self.document.find_type(place)) {
+        match (target, self.document.find_type(target)) {
             (_, Some(known)) => Ok(known),
-            (Place::Root(name), None) => Ok(self.document.root(name)),
-            (Place::Unit(_), None) => Err(EditError::NotThere),
+            (TypeRef::Root(name), None) => Ok(self.document.root(name)),
+            (TypeRef::Unit(_), None) => Err(EditError::NotThere),
         }
     }
 
-    /// Returns the list of `place`, after checking that it has at least `units` units after `position`.
-    fn reach(&mut self, place: &Place, position: u32, units: u32) -> Result<u32, EditError> {
-        let owner = self.owner(place)?;
+    /// Returns the list of `target`, after checking that it has at least `units` units after `position`.
+    fn reach(&mut self, target: &TypeRef, position: u32, units: u32) -> Result<u32, EditError> {
+        let owner = self.owner(target)?;
         let list = self.document.list(owner, None);
         let length = self.document.lists[list as usize].length;
         match position.checked_add(units).is_some_and(|end| end <= length) {
@@ -407,25 +426,25 @@ impl Edit<'_> {
         }
     }
 
-    /// Returns the list of `place`, and the item after which to insert at `position`.
+    /// Returns the list of `target`, and the item after which to insert at `position`.
     pub(crate) fn position(
         &mut self,
-        place: &Place,
+        target: &TypeRef,
         position: u32,
     ) -> Result<(u32, u32), EditError> {
-        let list = self.reach(place, position, 0)?;
+        let list = self.reach(target, position, 0)?;
         Ok((list, self.document.before(list, position)?))
     }
 
     fn insert_at(
         &mut self,
-        place: &Place,
+        target: &TypeRef,
         position: u32,
         kind: Kind,
         length: u32,
         bytes: &[u8],
     ) -> Result<(), EditError> {
-        let list = self.reach(place, position, 0)?;
+        let list = self.reach(target, position, 0)?;
         if length > 0 {
             let left = self.document.before(list, position)?;
             self.insert(list, left, kind, length, bytes);
@@ -435,12 +454,12 @@ impl Edit<'_> {
 
     fn set_member(
         &mut self,
-        place: &Place,
+        target: &TypeRef,
         key: &str,
         kind: Kind,
         bytes: &[u8],
     ) -> Result<(), EditError> {
-        let owner = self.owner(place)?;
+        let owner = self.owner(target)?;
         let list = self.document.list(owner, Some(key));
         let last = self.document.lists[list as usize].last;
         self.insert(list, last, kind, 1, bytes);
@@ -498,8 +517,8 @@ impl Edit<'_> {
     }
 
     /// Returns a cursor at a position, with the marks that start before it and have not ended.
-    fn cursor(&mut self, place: &Place, position: u32) -> Result<Cursor, EditError> {
-        let list = self.reach(place, position, 0)?;
+    fn cursor(&mut self, target: &TypeRef, position: u32) -> Result<Cursor, EditError> {
+        let list = self.reach(target, position, 0)?;
         let left = self.document.before(list, position)?;
         let mut cursor = Cursor {
             list,
@@ -516,13 +535,13 @@ impl Edit<'_> {
     }
 
     /// Advances the cursor past deleted items and marks that already have the wanted value.
-    fn pass_marks(&mut self, cursor: &mut Cursor, wanted: &Marks) {
+    fn pass_marks(&mut self, cursor: &mut Cursor, desired: &Marks) {
         while let Some((number, item)) = self.next(cursor) {
             let mark = (item.kind == Kind::Format).then(|| self.document.mark_of(&item));
-            let is_wanted = mark
+            let is_desired = mark
                 .as_ref()
-                .is_some_and(|(name, value)| wanted.get(name).unwrap_or(&Value::Null) == value);
-            if !item.is_deleted() && !is_wanted {
+                .is_some_and(|(name, value)| desired.get(name).unwrap_or(&Value::Null) == value);
+            if !item.is_deleted() && !is_desired {
                 return;
             }
             cursor.pass(number, mark);
@@ -530,9 +549,9 @@ impl Edit<'_> {
     }
 
     /// Inserts the wanted marks that are not already active. Returns their previous values.
-    fn put_marks(&mut self, cursor: &mut Cursor, wanted: &Marks) -> Marks {
+    fn put_marks(&mut self, cursor: &mut Cursor, desired: &Marks) -> Marks {
         let mut before = Marks::new();
-        for (name, value) in wanted {
+        for (name, value) in desired {
             let now = cursor.marks.get(name).cloned().unwrap_or(Value::Null);
             if now != *value {
                 self.put_mark(cursor, name, value);
@@ -566,7 +585,7 @@ impl Edit<'_> {
                 .items_of(cursor.list)
                 .take_while(|_| !mark.1.is_null())
                 .find(|item| item.kind == Kind::Format && document.mark_of(item) == mark)
-                .map(|item| document.held(item).to_vec());
+                .map(|item| document.bytes_of(item).to_vec());
             match original {
                 Some(bytes) => {
                     let new = self.insert(cursor.list, cursor.left, Kind::Format, 1, &bytes);
@@ -600,7 +619,7 @@ impl Cursor {
 impl Document {
     /// Returns the name and value of a mark.
     pub(crate) fn mark_of(&self, item: &Item) -> (String, Value) {
-        let mut reader = Reader(self.held(item));
+        let mut reader = Reader(self.bytes_of(item));
         let name = reader
             .text()
             .expect("content was validated when it was decoded")

@@ -70,7 +70,7 @@ impl Document {
             match item.kind {
                 Kind::Type => run.bytes = &self.types[item.begin as usize].shape,
                 Kind::Deleted | Kind::Gone => {}
-                _ => run.bytes = self.held(item),
+                _ => run.bytes = self.bytes_of(item),
             }
             match before {
                 0 => writer.run(&run),

@@ -50,8 +50,8 @@ impl Document {
             ..Item::new(run.kind, first, run.length, origin, right_origin)
         };
         let left = match self.order {
-            Order::Yjs => self.place_as_yjs(&item, left, right),
-            Order::FugueMax => self.place_as_fugue(&item, left, right),
+            Order::Yjs => self.position_as_yjs(&item, left, right),
+            Order::FugueMax => self.position_as_fugue(&item, left, right),
         };
         self.put(list, left, item, run.bytes);
     }
@@ -88,19 +88,19 @@ impl Document {
 
     /// Returns the item after which to place an item that was inserted between `left` and `right`, using the Yjs
     /// ordering.
-    fn place_as_yjs(&self, item: &Item, mut left: u32, right: u32) -> u32 {
+    fn position_as_yjs(&self, item: &Item, mut left: u32, right: u32) -> u32 {
         let mut next = self.behind(item.list, left);
         // The scanned items, by scan order. The first `settled` of them definitely precede the new item.
         let mut passed = BTreeMap::new();
         let mut settled = 0;
         while next != NONE && next != right {
             let other = self.items[next as usize];
-            let here = passed.len();
-            passed.insert(next, here);
+            let passed_count = passed.len();
+            passed.insert(next, passed_count);
             if other.origin == item.origin {
                 let is_first = self.id(other.first) < self.id(item.first);
                 if is_first || planted!(self.mutant, OrderOfArrival) {
-                    (left, settled) = (next, here + 1);
+                    (left, settled) = (next, passed_count + 1);
                 } else if other.right_origin == item.right_origin
                     || planted!(self.mutant, RightIgnored)
                 {
@@ -111,7 +111,7 @@ impl Document {
                     .holder(other.origin)
                     .and_then(|holder| passed.get(&holder))
                 {
-                    Some(index) if *index < settled => (left, settled) = (next, here + 1),
+                    Some(index) if *index < settled => (left, settled) = (next, passed_count + 1),
                     Some(_) => {}
                     None => break,
                 }
@@ -122,7 +122,7 @@ impl Document {
     }
 
     /// Returns the item after which to place an item, using the Fugue ordering.
-    fn place_as_fugue(&mut self, item: &Item, mut left: u32, right: u32) -> u32 {
+    fn position_as_fugue(&mut self, item: &Item, mut left: u32, right: u32) -> u32 {
         let mut next = self.behind(item.list, left);
         let mut passed = BTreeMap::new();
         let mut is_open = false;
@@ -166,12 +166,12 @@ impl Document {
     }
 
     /// Returns whether a unit precedes another in the same list. `NOTHING` stands for the end of the list.
-    fn is_before(&mut self, list: u32, one: Unit, other: Unit) -> bool {
-        let (Some(left), Some(right)) = (self.holder(one), self.holder(other)) else {
-            return one != NOTHING && other == NOTHING;
+    fn is_before(&mut self, list: u32, this: Unit, other: Unit) -> bool {
+        let (Some(left), Some(right)) = (self.holder(this), self.holder(other)) else {
+            return this != NOTHING && other == NOTHING;
         };
         if left == right {
-            return one.clock < other.clock;
+            return this.clock < other.clock;
         }
         self.count(list);
         let counts = self.lists[list as usize].counts.as_ref();

@@ -13,7 +13,7 @@
 //! A plain object that has a field `$yjs` is wrapped as `{"$yjs": "value", "value": …}`.
 
 use crate::{
-    Any, Document, Edit, Held, Id, Marks, Place, Shape,
+    Any, Content, Document, Edit, Id, Marks, Shape, TypeRef,
     item::Item,
     read::Reading,
     update::{Kind, units},
@@ -33,11 +33,11 @@ pub fn is_node(value: &Value) -> bool {
     value.get(TAG).is_some()
 }
 
-impl Place {
+impl TypeRef {
     /// Parses the `id` of a node.
-    pub fn parse_id(text: &str) -> Option<Place> {
+    pub fn parse_id(text: &str) -> Option<TypeRef> {
         let (client, clock) = text.strip_prefix('#')?.split_once(':')?;
-        Some(Place::Unit(Id {
+        Some(TypeRef::Unit(Id {
             client: client.parse().ok()?,
             clock: clock.parse().ok()?,
         }))
@@ -70,7 +70,7 @@ impl Document {
         )
     }
 
-    fn type_to_node(&self, number: u32, shape: Shape<'_>, how: Reading) -> Map<String, Value> {
+    fn type_to_node(&self, number: u32, shape: Shape<'_>, reading: Reading) -> Map<String, Value> {
         let known = &self.types[number as usize];
         let has_text = self
             .items_of(known.list)
@@ -85,7 +85,10 @@ impl Document {
             node.insert("name".to_owned(), name.into());
         }
 
-        let value_of = |key: &str| self.item_to_values(self.member(number, key)?, how).pop();
+        let value_of = |key: &str| {
+            self.item_to_values(self.member(number, key)?, reading)
+                .pop()
+        };
         let members = known
             .members
             .keys()
@@ -96,11 +99,11 @@ impl Document {
         }
 
         if is_text(shape) {
-            node.insert("delta".to_owned(), self.delta(known.list, how));
+            node.insert("delta".to_owned(), self.delta(known.list, reading));
         } else {
             let children = Vec::from_iter(
                 self.items_of(known.list)
-                    .flat_map(|item| self.item_to_values(item, how)),
+                    .flat_map(|item| self.item_to_values(item, reading)),
             );
             if !children.is_empty() || !matches!(shape, Shape::Map | Shape::XmlHook(_)) {
                 node.insert("children".to_owned(), children.into());
@@ -109,25 +112,25 @@ impl Document {
         node
     }
 
-    fn item_to_values(&self, item: &Item, how: Reading) -> Vec<Value> {
+    fn item_to_values(&self, item: &Item, reading: Reading) -> Vec<Value> {
         if item.kind == Kind::Type {
-            if how.depth >= MAX_DEPTH {
+            if reading.depth >= MAX_DEPTH {
                 return vec![Value::Null];
             }
-            let mut node = self.type_to_node(item.begin, self.shape(item.begin), how.nested());
+            let mut node = self.type_to_node(item.begin, self.shape(item.begin), reading.nested());
             let Id { client, clock } = self.id_of(item.first);
             node.insert("id".to_owned(), format!("#{client}:{clock}").into());
             return vec![node.into()];
         }
 
         let mut values = Vec::new();
-        self.read_item(item, how, &mut |held| {
-            values.push(match held {
-                Held::Value(any) => match any.to_json() {
+        self.read_item(item, reading, &mut |content| {
+            values.push(match content {
+                Content::Value(any) => match any.to_json() {
                     value if is_node(&value) => json!({TAG: "value", "value": value}),
                     value => value,
                 },
-                Held::Document { guid, options } => {
+                Content::Document { guid, options } => {
                     json!({TAG: "document", "guid": guid, "options": options.to_json()})
                 }
                 _ => unreachable!("only types have other content"),
@@ -136,7 +139,7 @@ impl Document {
         values
     }
 
-    fn delta(&self, list: u32, how: Reading) -> Value {
+    fn delta(&self, list: u32, reading: Reading) -> Value {
         let mut spans: Vec<(Value, Marks)> = Vec::new();
         let mut marks = Marks::new();
         for item in self.items_of(list) {
@@ -146,7 +149,7 @@ impl Document {
                     (name, value) => marks.insert(name, value),
                 };
             }
-            for value in self.item_to_values(item, how) {
+            for value in self.item_to_values(item, reading) {
                 match (spans.last_mut(), value) {
                     // An embedded string is not text.
                     (_, value @ Value::String(_)) if item.kind != Kind::Text => {
@@ -320,17 +323,18 @@ impl Edit<'_> {
     /// Fails if the node is invalid or does not fit its parent, the target does not exist, or the position is out of range.
     pub fn push_node(
         &mut self,
-        place: &Place,
+        target: &TypeRef,
         position: u32,
         node: &Value,
     ) -> Result<(), InvalidNode> {
         // The shape of a root type is only a guess: an array can hold XML too, and so can a text.
-        let parent = self.document.shape_at(place);
-        let is_certain =
-            matches!(place, Place::Unit(_)) || parent != Some(Shape::XmlFragment) || !is_node(node);
+        let parent = self.document.shape_at(target);
+        let is_certain = matches!(target, TypeRef::Unit(_))
+            || parent != Some(Shape::XmlFragment)
+            || !is_node(node);
         let input = Input::parse(node)?.within(parent.filter(|_| is_certain))?;
         let position = self
-            .position(place, position)
+            .position(target, position)
             .or_else(|error| invalid(error.to_string()))?;
         self.build(position, input);
         Ok(())
@@ -340,10 +344,15 @@ impl Edit<'_> {
     ///
     /// # Errors
     /// Fails if the node is invalid, or the target does not exist.
-    pub fn set_node(&mut self, place: &Place, key: &str, node: &Value) -> Result<(), InvalidNode> {
+    pub fn set_node(
+        &mut self,
+        target: &TypeRef,
+        key: &str,
+        node: &Value,
+    ) -> Result<(), InvalidNode> {
         let input = Input::parse(node)?;
         let owner = self
-            .owner(place)
+            .owner(target)
             .or_else(|error| invalid(error.to_string()))?;
         let end = self.end_of(owner, Some(key));
         self.build(end, input);

@@ -1,7 +1,7 @@
 use crate::{
     any::Any,
     document::Document,
-    edit::{Marks, Place},
+    edit::{Marks, TypeRef},
     item::{Item, NONE},
     json,
     update::{Kind, Shape},
@@ -12,15 +12,15 @@ use std::collections::BTreeMap;
 
 /// The content at a location in a document.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Held {
+pub enum Content {
     /// A value.
     Value(Any),
     /// A text, split into spans with the same marks.
-    Text(Vec<Piece>),
+    Text(Vec<Span>),
     /// A map with its members.
-    Map(BTreeMap<String, Held>),
+    Map(BTreeMap<String, Content>),
     /// An array.
-    Array(Vec<Held>),
+    Array(Vec<Content>),
     /// XML nodes, serialized.
     Xml(String),
     /// A subdocument.
@@ -32,14 +32,14 @@ pub enum Held {
     },
 }
 
-impl Held {
-    fn empty(shape: Shape<'_>) -> Held {
+impl Content {
+    fn empty(shape: Shape<'_>) -> Content {
         match shape {
-            Shape::Text | Shape::XmlText => Held::Text(Vec::new()),
-            Shape::Map => Held::Map(BTreeMap::new()),
-            Shape::Array => Held::Array(Vec::new()),
+            Shape::Text | Shape::XmlText => Content::Text(Vec::new()),
+            Shape::Map => Content::Map(BTreeMap::new()),
+            Shape::Array => Content::Array(Vec::new()),
             Shape::XmlFragment | Shape::XmlElement(_) | Shape::XmlHook(_) => {
-                Held::Xml(String::new())
+                Content::Xml(String::new())
             }
         }
     }
@@ -47,9 +47,9 @@ impl Held {
 
 /// A span of rich text.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Piece {
+pub struct Span {
     /// A string or an embedded object.
-    pub held: Held,
+    pub held: Content,
     /// The marks on the span.
     pub marks: Marks,
 }
@@ -88,7 +88,7 @@ impl Reading {
             .replace('>', "&gt;")
     }
 
-    fn attribute(self, key: &str, value: &Held) -> String {
+    fn attribute(self, key: &str, value: &Content) -> String {
         let (key, value) = (self.text(key), plain(value, self));
         if self.is_escaped {
             return format!(" {key}=\"{}\"", value.replace('"', "&quot;"));
@@ -99,23 +99,23 @@ impl Reading {
 
 impl Document {
     /// Returns a text without its marks.
-    pub fn text(&self, place: &Place) -> String {
-        let Some(number) = self.find_type(place) else {
+    pub fn text(&self, target: &TypeRef) -> String {
+        let Some(number) = self.find_type(target) else {
             return String::new();
         };
         let mut text = Vec::new();
         for item in self.items_of(self.types[number as usize].list) {
             if item.kind == Kind::Text {
-                text.extend_from_slice(self.held(item));
+                text.extend_from_slice(self.bytes_of(item));
             }
         }
         String::from_utf8(text).expect("texts are UTF-8")
     }
 
     /// Returns the length of a text, an array or an XML node.
-    pub fn length(&self, place: &Place) -> u32 {
+    pub fn length(&self, target: &TypeRef) -> u32 {
         let list = self
-            .find_type(place)
+            .find_type(target)
             .map(|number| self.types[number as usize].list);
         let list = list.filter(|list| *list != NONE);
         list.map_or(0, |list| self.lists[list as usize].length)
@@ -175,65 +175,65 @@ impl Document {
         std::iter::successors(get(first), move |item| get(item.right))
     }
 
-    /// Reads the content at `place`, to a nesting depth of 100. `shape` gives the shape of a root type, which is
+    /// Reads the content at `target`, to a nesting depth of 100. `shape` gives the shape of a root type, which is
     /// otherwise inferred.
-    pub fn read(&self, place: &Place, shape: Option<Shape<'_>>) -> Option<Held> {
-        let Some(number) = self.find_type(place) else {
+    pub fn read(&self, target: &TypeRef, shape: Option<Shape<'_>>) -> Option<Content> {
+        let Some(number) = self.find_type(target) else {
             // A root type that was never created reads as empty.
             return shape
-                .filter(|_| matches!(place, Place::Root(_)))
-                .map(Held::empty);
+                .filter(|_| matches!(target, TypeRef::Root(_)))
+                .map(Content::empty);
         };
-        let known = match place {
-            Place::Root(_) => shape.unwrap_or_else(|| self.guess(number)),
-            Place::Unit(_) => self.shape(number),
+        let known = match target {
+            TypeRef::Root(_) => shape.unwrap_or_else(|| self.guess(number)),
+            TypeRef::Unit(_) => self.shape(number),
         };
         Some(self.read_type(number, known, Reading::AS_YJS))
     }
 
     /// Like [`read`](Document::read) for a root type, but escapes the text within XML, so that it cannot be taken for markup.
-    pub fn read_escaped(&self, root: &str) -> Option<Held> {
+    pub fn read_escaped(&self, root: &str) -> Option<Content> {
         let number = *self.roots.get(root)?;
         Some(self.read_type(number, self.guess(number), Reading::ESCAPED))
     }
 
     /// Returns the shape of a type. That of a root type is inferred, and `None` if it is empty.
-    pub fn shape_at(&self, place: &Place) -> Option<Shape<'_>> {
-        match place {
-            Place::Root(name) => self.shape_of(name),
-            Place::Unit(_) => Some(self.shape(self.find_type(place)?)),
+    pub fn shape_at(&self, target: &TypeRef) -> Option<Shape<'_>> {
+        match target {
+            TypeRef::Root(name) => self.shape_of(name),
+            TypeRef::Unit(_) => Some(self.shape(self.find_type(target)?)),
         }
     }
 
-    fn read_type(&self, number: u32, shape: Shape<'_>, how: Reading) -> Held {
-        if how.depth > MAX_DEPTH {
-            return Held::Value(Any::Null);
+    fn read_type(&self, number: u32, shape: Shape<'_>, reading: Reading) -> Content {
+        if reading.depth > MAX_DEPTH {
+            return Content::Value(Any::Null);
         }
         let list = self.types[number as usize].list;
         match shape {
-            Shape::Text | Shape::XmlText => Held::Text(self.pieces(list, how)),
+            Shape::Text | Shape::XmlText => Content::Text(self.spans(list, reading)),
             Shape::Array => {
                 let mut all = Vec::new();
                 for item in self.items_of(list) {
-                    self.read_item(item, how, &mut |held| all.push(held));
+                    self.read_item(item, reading, &mut |content| all.push(content));
                 }
-                Held::Array(all)
+                Content::Array(all)
             }
-            Shape::Map => Held::Map(self.members(number, how)),
+            Shape::Map => Content::Map(self.members(number, reading)),
             Shape::XmlFragment | Shape::XmlElement(_) | Shape::XmlHook(_) => {
                 let mut text = String::new();
-                self.write_xml(number, shape, how, &mut text);
-                Held::Xml(text)
+                self.write_xml(number, shape, reading, &mut text);
+                Content::Xml(text)
             }
         }
     }
 
-    fn members(&self, number: u32, how: Reading) -> BTreeMap<String, Held> {
+    fn members(&self, number: u32, reading: Reading) -> BTreeMap<String, Content> {
         let mut members = BTreeMap::new();
         for (key, list) in &self.types[number as usize].members {
             let last = &self.items[self.lists[*list as usize].last as usize];
-            self.read_item(last, how, &mut |held| {
-                drop(members.insert(key.to_string(), held))
+            self.read_item(last, reading, &mut |content| {
+                drop(members.insert(key.to_string(), content))
             });
         }
         members
@@ -241,7 +241,7 @@ impl Document {
 
     /// Appends the content of a root type as JSON, without building it in memory. Arrays and maps are written here, and
     /// everything else by `write`, as [`read_escaped`](Document::read_escaped) returns it.
-    pub fn write_json(&self, root: &str, out: &mut Vec<u8>, write: fn(&Held, &mut Vec<u8>)) {
+    pub fn write_json(&self, root: &str, out: &mut Vec<u8>, write: fn(&Content, &mut Vec<u8>)) {
         match self.roots.get(root) {
             Some(&number) => {
                 self.write_type(number, self.guess(number), Reading::ESCAPED, out, write)
@@ -254,31 +254,37 @@ impl Document {
         &self,
         number: u32,
         shape: Shape<'_>,
-        how: Reading,
+        reading: Reading,
         out: &mut Vec<u8>,
-        write: fn(&Held, &mut Vec<u8>),
+        write: fn(&Content, &mut Vec<u8>),
     ) {
         let write_item = |item: &Item, prefix: &[u8], out: &mut Vec<u8>| {
             if item.kind == Kind::Type {
                 out.extend(prefix);
-                self.write_type(item.begin, self.shape(item.begin), how.nested(), out, write);
+                self.write_type(
+                    item.begin,
+                    self.shape(item.begin),
+                    reading.nested(),
+                    out,
+                    write,
+                );
                 return out.push(b',');
             }
-            self.read_item(item, how, &mut |held| {
+            self.read_item(item, reading, &mut |content| {
                 out.extend(prefix);
-                write(&held, out);
+                write(&content, out);
                 out.push(b',');
             });
         };
         let known = &self.types[number as usize];
         let end = match shape {
-            Shape::Array if how.depth <= MAX_DEPTH => {
+            Shape::Array if reading.depth <= MAX_DEPTH => {
                 out.push(b'[');
                 self.items_of(known.list)
                     .for_each(|item| write_item(item, b"", out));
                 b']'
             }
-            Shape::Map if how.depth <= MAX_DEPTH => {
+            Shape::Map if reading.depth <= MAX_DEPTH => {
                 out.push(b'{');
                 for (key, list) in &known.members {
                     let last = &self.items[self.lists[*list as usize].last as usize];
@@ -286,54 +292,54 @@ impl Document {
                 }
                 b'}'
             }
-            _ => return write(&self.read_type(number, shape, how), out),
+            _ => return write(&self.read_type(number, shape, reading), out),
         };
         out.pop_if(|last| *last == b',');
         out.push(end);
     }
 
     /// Calls `emit` with each value in an item.
-    pub(crate) fn read_item(&self, item: &Item, how: Reading, emit: &mut impl FnMut(Held)) {
+    pub(crate) fn read_item(&self, item: &Item, reading: Reading, emit: &mut impl FnMut(Content)) {
         const READ: &str = "it was validated when it was decoded";
         let mut reader = match item.kind {
             Kind::Deleted | Kind::Gone | Kind::Format | Kind::Skip => return,
             Kind::Type => {
-                return emit(self.read_type(item.begin, self.shape(item.begin), how.nested()));
+                return emit(self.read_type(item.begin, self.shape(item.begin), reading.nested()));
             }
-            _ => Reader(self.held(item)),
+            _ => Reader(self.bytes_of(item)),
         };
         match item.kind {
             Kind::Any => {
                 for _ in 0..item.length {
-                    emit(Held::Value(Any::read(&mut reader).expect(READ)));
+                    emit(Content::Value(Any::read(&mut reader).expect(READ)));
                 }
             }
             Kind::Json | Kind::Embed => {
                 for _ in 0..item.length {
                     let value = json::parse(reader.text().expect(READ));
-                    emit(Held::Value(
+                    emit(Content::Value(
                         value.map_or(Any::Undefined, |value| Any::from(&value)),
                     ));
                 }
             }
             Kind::Binary => {
                 let bytes = reader.buffer().expect(READ).to_vec();
-                emit(Held::Value(Any::Bytes(bytes)));
+                emit(Content::Value(Any::Bytes(bytes)));
             }
             Kind::Document => {
                 let guid = reader.text().expect(READ).to_owned();
                 let options = Any::read(&mut reader).expect(READ);
-                emit(Held::Document { guid, options });
+                emit(Content::Document { guid, options });
             }
             _ => {
                 let text = String::from_utf8(reader.0.to_vec()).expect(READ);
-                emit(Held::Value(Any::Text(text)));
+                emit(Content::Value(Any::Text(text)));
             }
         }
     }
 
-    fn pieces(&self, list: u32, how: Reading) -> Vec<Piece> {
-        let mut pieces: Vec<Piece> = Vec::new();
+    fn spans(&self, list: u32, reading: Reading) -> Vec<Span> {
+        let mut spans: Vec<Span> = Vec::new();
         let mut marks = Marks::new();
         let mut ends_in_text = false;
         for item in self.items_of(list) {
@@ -345,38 +351,36 @@ impl Document {
                 continue;
             }
             let is_text = item.kind == Kind::Text;
-            self.read_item(item, how, &mut |held| {
+            self.read_item(item, reading, &mut |content| {
                 let joins = std::mem::replace(&mut ends_in_text, is_text) && is_text;
-                if let Some(last) = pieces
-                    .last_mut()
-                    .filter(|last| joins && last.marks == marks)
-                    && let (Held::Value(Any::Text(text)), Held::Value(Any::Text(more))) =
-                        (&mut last.held, &held)
+                if let Some(last) = spans.last_mut().filter(|last| joins && last.marks == marks)
+                    && let (Content::Value(Any::Text(text)), Content::Value(Any::Text(more))) =
+                        (&mut last.held, &content)
                 {
                     return text.push_str(more);
                 }
-                pieces.push(Piece {
-                    held,
+                spans.push(Span {
+                    held: content,
                     marks: marks.clone(),
                 });
             });
         }
-        pieces
+        spans
     }
 
     /// Serializes XML nodes as Yjs does.
-    fn write_xml(&self, number: u32, shape: Shape<'_>, how: Reading, out: &mut String) {
-        if how.depth > MAX_DEPTH {
+    fn write_xml(&self, number: u32, shape: Shape<'_>, reading: Reading, out: &mut String) {
+        if reading.depth > MAX_DEPTH {
             return;
         }
         let name = match shape {
-            Shape::XmlElement(name) | Shape::XmlHook(name) => how.text(&name.to_lowercase()),
+            Shape::XmlElement(name) | Shape::XmlHook(name) => reading.text(&name.to_lowercase()),
             _ => String::new(),
         };
         if !name.is_empty() {
             *out += &format!("<{name}");
-            for (key, value) in self.members(number, how) {
-                *out += &how.attribute(&key, &value);
+            for (key, value) in self.members(number, reading) {
+                *out += &reading.attribute(&key, &value);
             }
             out.push('>');
         }
@@ -384,17 +388,19 @@ impl Document {
         for item in self.items_of(list) {
             if item.kind != Kind::Type {
                 // A root type that begins with a node may be a text all the same.
-                self.read_item(item, how, &mut |held| *out += &plain(&held, how));
+                self.read_item(item, reading, &mut |content| {
+                    *out += &plain(&content, reading)
+                });
                 continue;
             }
             match self.shape(item.begin) {
                 Shape::XmlText | Shape::Text => {
                     let list = self.types[item.begin as usize].list;
-                    for piece in self.pieces(list, how) {
-                        write_piece(&piece, how, out);
+                    for span in self.spans(list, reading) {
+                        write_span(&span, reading, out);
                     }
                 }
-                shape => self.write_xml(item.begin, shape, how.nested(), out),
+                shape => self.write_xml(item.begin, shape, reading.nested(), out),
             }
         }
         if !name.is_empty() {
@@ -404,30 +410,30 @@ impl Document {
 }
 
 /// Serializes a span as XML, wrapping it in one element per mark.
-fn write_piece(piece: &Piece, how: Reading, out: &mut String) {
-    for (name, value) in &piece.marks {
-        *out += &format!("<{}", how.text(name));
+fn write_span(span: &Span, reading: Reading, out: &mut String) {
+    for (name, value) in &span.marks {
+        *out += &format!("<{}", reading.text(name));
         for (key, value) in value.as_object().into_iter().flatten() {
-            *out += &how.attribute(key, &Held::Value(Any::from(value)));
+            *out += &reading.attribute(key, &Content::Value(Any::from(value)));
         }
         out.push('>');
     }
-    *out += &plain(&piece.held, how);
-    for name in piece.marks.keys().rev() {
-        *out += &format!("</{}>", how.text(name));
+    *out += &plain(&span.held, reading);
+    for name in span.marks.keys().rev() {
+        *out += &format!("</{}>", reading.text(name));
     }
 }
 
 /// Returns a value as inline text.
-fn plain(held: &Held, how: Reading) -> String {
-    match held {
-        Held::Xml(xml) => xml.clone(),
-        Held::Value(Any::Text(text)) => how.text(text),
-        Held::Value(value) => how.text(&value.to_json().to_string()),
-        Held::Text(pieces) => {
+fn plain(content: &Content, reading: Reading) -> String {
+    match content {
+        Content::Xml(xml) => xml.clone(),
+        Content::Value(Any::Text(text)) => reading.text(text),
+        Content::Value(value) => reading.text(&value.to_json().to_string()),
+        Content::Text(spans) => {
             let mut text = String::new();
-            for piece in pieces {
-                write_piece(piece, how, &mut text);
+            for span in spans {
+                write_span(span, reading, &mut text);
             }
             text
         }

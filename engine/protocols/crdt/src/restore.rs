@@ -185,11 +185,11 @@ impl Edit<'_> {
 
         let length = clocks.end - clocks.start;
         if length == item.length {
-            self.insert(list, left, item.kind, length, earlier.held(item));
+            self.insert(list, left, item.kind, length, earlier.bytes_of(item));
         } else {
             let (_, rest) = cut(
                 item.kind,
-                earlier.held(item),
+                earlier.bytes_of(item),
                 clocks.start - item.first.clock,
             );
             self.insert(

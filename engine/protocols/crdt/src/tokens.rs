@@ -14,8 +14,8 @@
 //! only after concurrent writes. Counters keep all members.
 
 use crate::{
-    Any, Document, Edit, EditError, Mutant, Place, any::MAX_EXACT, item::NONE, json, update::Kind,
-    wire::Reader,
+    Any, Document, Edit, EditError, Mutant, TypeRef, any::MAX_EXACT, item::NONE, json,
+    update::Kind, wire::Reader,
 };
 use holdfast_planted::planted;
 use serde_json::Value;
@@ -51,7 +51,7 @@ impl Wins {
 
     /// Resolves the authors' values to whether the element is present or the flag is on.
     fn resolve(self, values: &[Any]) -> bool {
-        let contains = |wanted: bool| values.contains(&Any::Bool(wanted));
+        let contains = |expected: bool| values.contains(&Any::Bool(expected));
         contains(true) && (self == Wins::Addition || !contains(false))
     }
 }
@@ -92,7 +92,7 @@ impl Document {
         let item = self.items.get(last as usize).filter(|_| last != NONE)?;
         let is_value = item.kind == Kind::Any;
         is_value.then(|| {
-            Any::read(&mut Reader(self.held(item)))
+            Any::read(&mut Reader(self.bytes_of(item)))
                 .expect("content was validated when it was decoded")
         })
     }
@@ -265,12 +265,12 @@ impl Edit<'_> {
     }
 
     pub(crate) fn write_member(&mut self, map: &str, name: &str, value: &Any) {
-        let written = self.set(&Place::from(map), &self.stored_name(map, name), value);
+        let written = self.set(&TypeRef::from(map), &self.stored_name(map, name), value);
         written.expect("root maps are created on first use");
     }
 
     pub(crate) fn remove_member(&mut self, map: &str, name: &str) {
-        let taken = self.unset(&Place::from(map), &self.stored_name(map, name));
-        taken.expect("root maps are created on first use");
+        let removed = self.unset(&TypeRef::from(map), &self.stored_name(map, name));
+        removed.expect("root maps are created on first use");
     }
 }

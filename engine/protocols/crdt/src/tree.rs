@@ -105,12 +105,13 @@ impl Tree {
             tree.repair();
         }
         for (id, node) in &tree.nodes {
-            let beside = tree.branches.entry(node.spot.under.clone()).or_default();
-            beside.push(id.clone());
+            let siblings = tree.branches.entry(node.spot.under.clone()).or_default();
+            siblings.push(id.clone());
         }
         let at = |id: &String| &tree.nodes[id].spot.at;
-        for beside in tree.branches.values_mut() {
-            beside.sort_by(|one, other| at(one).partial_cmp(at(other)).expect("JSON has no NaN"));
+        for siblings in tree.branches.values_mut() {
+            siblings
+                .sort_by(|this, other| at(this).partial_cmp(at(other)).expect("JSON has no NaN"));
         }
         tree
     }
@@ -186,9 +187,9 @@ impl Tree {
     /// Removes a node from its parent's list of children.
     fn detach(&mut self, id: &str) {
         if let Some(node) = self.nodes.get(id)
-            && let Some(beside) = self.branches.get_mut(&node.spot.under)
+            && let Some(siblings) = self.branches.get_mut(&node.spot.under)
         {
-            beside.retain(|other| other != id);
+            siblings.retain(|other| other != id);
         }
     }
 
@@ -218,15 +219,15 @@ impl Tree {
 /// Returns a sort key between those of two siblings. The key ends with the author and a monotonic time, so that keys
 /// are unique and nodes that one author places next to each other stay adjacent.
 fn between(left: Option<&[f64]>, right: Option<&[f64]>, (author, time): (f64, f64)) -> Vec<f64> {
-    let beside = |near: Option<&[f64]>, time: f64| match near? {
+    let adjacent = |near: Option<&[f64]>, time: f64| match near? {
         [rest @ .., by, _] if *by == author => Some([rest, &[author, time]].concat()),
         _ => None,
     };
     let is_between = |at: &Vec<f64>| {
         left.is_none_or(|left| left < &at[..]) && right.is_none_or(|right| &at[..] < right)
     };
-    let after = beside(left, time).filter(is_between);
-    if let Some(at) = after.or_else(|| beside(right, -time).filter(is_between)) {
+    let after = adjacent(left, time).filter(is_between);
+    if let Some(at) = after.or_else(|| adjacent(right, -time).filter(is_between)) {
         return at;
     }
     let first = |near: &[f64]| near.first().copied().unwrap_or(0.0);
@@ -238,11 +239,11 @@ fn between(left: Option<&[f64]>, right: Option<&[f64]>, (author, time): (f64, f6
             let same = left
                 .iter()
                 .zip(right)
-                .take_while(|(one, other)| one == other)
+                .take_while(|(this, other)| this == other)
                 .count();
             match (left.get(same), right.get(same)) {
-                (Some(one), Some(other)) if other - one > 1.0 => {
-                    [&left[..same], &[one + 1.0]].concat()
+                (Some(this), Some(other)) if other - this > 1.0 => {
+                    [&left[..same], &[this + 1.0]].concat()
                 }
                 (Some(_), _) => {
                     let next = left.get(same + 1).map_or(0.0, |next| next + 1.0);
@@ -299,7 +300,7 @@ impl Edit<'_> {
     ///
     /// # Errors
     /// Fails if the parent does not exist, the move would create a cycle, or the position is out of range.
-    pub fn place(
+    pub fn move_node(
         &mut self,
         tree: &str,
         id: &str,
@@ -307,11 +308,11 @@ impl Edit<'_> {
         position: Option<u32>,
     ) -> Result<(), EditError> {
         self.with_tree(tree, |edit, known| {
-            edit.place_in(tree, known, id, under, position)
+            edit.move_node_in(tree, known, id, under, position)
         })
     }
 
-    fn place_in(
+    fn move_node_in(
         &mut self,
         name: &str,
         tree: &mut Tree,
@@ -339,8 +340,9 @@ impl Edit<'_> {
         // The low bits of the client ID are sufficient, and encode in less space.
         let author = ((next.client & 0x3fff_ffff) as f64, f64::from(next.clock));
         tree.make_room(under.clone(), position as usize, author);
-        let beside = tree.under(under.clone());
-        let at = |number: Option<u32>| Some(&tree.nodes[beside.get(number? as usize)?].spot.at[..]);
+        let siblings = tree.under(under.clone());
+        let at =
+            |number: Option<u32>| Some(&tree.nodes[siblings.get(number? as usize)?].spot.at[..]);
         let at = between(at(position.checked_sub(1)), at(Some(position)), author);
         let spot = Spot {
             under: under.clone(),
@@ -366,8 +368,8 @@ impl Edit<'_> {
             is_repaired: false,
         };
         tree.nodes.insert(id.to_owned(), node);
-        let beside = tree.branches.entry(under).or_default();
-        beside.insert(position as usize, id.to_owned());
+        let siblings = tree.branches.entry(under).or_default();
+        siblings.insert(position as usize, id.to_owned());
         Ok(())
     }
 
@@ -425,8 +427,8 @@ impl Edit<'_> {
     fn with_tree<T>(&mut self, name: &str, change: impl FnOnce(&mut Self, &mut Tree) -> T) -> T {
         let known = self.tree.take().filter(|(known, _)| known == name);
         let mut tree = known.map_or_else(|| Tree::read(self.document(), name), |known| known.1);
-        let made = change(self, &mut tree);
+        let result = change(self, &mut tree);
         self.tree = Some((name.to_owned(), tree));
-        made
+        result
     }
 }

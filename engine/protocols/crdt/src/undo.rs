@@ -40,7 +40,7 @@ impl Document {
                 },
                 kind: item.kind,
                 length: item.length,
-                bytes: self.held(item).to_vec(),
+                bytes: self.bytes_of(item).to_vec(),
             });
         }
         self.removed = Some(removed);

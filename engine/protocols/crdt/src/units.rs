@@ -26,7 +26,7 @@ impl Units {
     /// Returns the chunk and offset of the item that holds the unit.
     fn locate(&self, clock: u32) -> (usize, usize) {
         let chunk = self.chunks.partition_point(|chunk| chunk[0].0 <= clock) - 1;
-        let within = self.chunks[chunk].partition_point(|one| one.0 <= clock) - 1;
+        let within = self.chunks[chunk].partition_point(|entry| entry.0 <= clock) - 1;
         (chunk, within)
     }
 
@@ -46,7 +46,7 @@ impl Units {
     /// Returns the item that holds the last unit.
     pub fn last(&self) -> u32 {
         let last = self.chunks.last().and_then(|chunk| chunk.last());
-        last.map_or(NONE, |one| one.1)
+        last.map_or(NONE, |entry| entry.1)
     }
 
     /// Appends an item whose units follow the last known unit.
@@ -89,6 +89,6 @@ impl Units {
             .get(chunk)
             .map_or(&[][..], |chunk| &chunk[within..]);
         let rest = self.chunks.iter().skip(chunk + 1).flatten();
-        first.iter().chain(rest).map(|one| one.1)
+        first.iter().chain(rest).map(|entry| entry.1)
     }
 }

@@ -307,7 +307,7 @@ pub(crate) fn units(text: &str) -> u32 {
 /// Splits a run's content after `after` units. Splitting a surrogate pair produces two replacement characters, as in
 /// JavaScript.
 pub(crate) fn cut(kind: Kind, bytes: &[u8], after: u32) -> (Cow<'_, [u8]>, Cow<'_, [u8]>) {
-    let whole = |offset: usize| {
+    let split_bytes = |offset: usize| {
         let (left, right) = bytes.split_at(offset);
         (left.into(), right.into())
     };
@@ -315,12 +315,12 @@ pub(crate) fn cut(kind: Kind, bytes: &[u8], after: u32) -> (Cow<'_, [u8]>, Cow<'
         Kind::Text => {
             let text = std::str::from_utf8(bytes).expect("text content is UTF-8");
             if units(text) as usize == bytes.len() {
-                return whole(after as usize);
+                return split_bytes(after as usize);
             }
             let mut passed = 0;
             for (offset, char) in text.char_indices() {
                 if passed == after {
-                    return whole(offset);
+                    return split_bytes(offset);
                 }
                 passed += char.len_utf16() as u32;
                 if passed > after {
@@ -329,7 +329,7 @@ pub(crate) fn cut(kind: Kind, bytes: &[u8], after: u32) -> (Cow<'_, [u8]>, Cow<'
                     return (left.into(), right.into());
                 }
             }
-            whole(bytes.len())
+            split_bytes(bytes.len())
         }
         Kind::Any | Kind::Json => {
             let mut reader = Reader(bytes);
@@ -340,9 +340,9 @@ pub(crate) fn cut(kind: Kind, bytes: &[u8], after: u32) -> (Cow<'_, [u8]>, Cow<'
                 };
                 skipped.expect("content was validated when it was decoded");
             }
-            whole(bytes.len() - reader.0.len())
+            split_bytes(bytes.len() - reader.0.len())
         }
-        _ => whole(0),
+        _ => split_bytes(0),
     }
 }
 
@@ -460,12 +460,12 @@ pub(crate) struct Writer {
     /// The encoded runs of the current block.
     body: Vec<u8>,
     /// The last run, which the next run may extend. Its bytes are in `content`.
-    last: Option<Held>,
+    last: Option<PendingRun>,
     content: Vec<u8>,
 }
 
 /// A pending run whose bytes are stored separately.
-struct Held {
+struct PendingRun {
     clock: u32,
     length: u32,
     right_origin: Option<Id>,
@@ -531,7 +531,7 @@ impl Writer {
         } else {
             head.push(info);
         }
-        self.last = Some(Held {
+        self.last = Some(PendingRun {
             clock: run.clock,
             length: run.length,
             right_origin: run.right_origin,
@@ -589,7 +589,7 @@ impl Writer {
     }
 }
 
-impl Held {
+impl PendingRun {
     fn is_continued_by(&self, client: u64, run: &Run<'_>) -> bool {
         let clock = self.clock + self.length;
         if run.kind != self.kind || run.clock != clock {

@@ -51,10 +51,10 @@ mod tests {
                 burst: 3,
             },
         );
-        let taken = (1_000..=1_100)
+        let admitted = (1_000..=1_100)
             .filter(|now| bucket.take(*now, rate, 1))
             .count();
-        assert_eq!(taken as u64, rate.within(100));
+        assert_eq!(admitted as u64, rate.within(100));
         assert!(
             !bucket.take(9_000, rate, 4),
             "idle time saves no more than the burst"

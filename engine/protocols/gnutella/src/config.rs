@@ -120,7 +120,7 @@ impl Default for Config {
 
 impl Config {
     /// Returns the target number of ultrapeer links, below which the servent opens outgoing connections.
-    pub fn wanted_ultrapeers(&self) -> usize {
+    pub fn target_ultrapeers(&self) -> usize {
         match self.role {
             Role::Leaf => self.uplinks,
             Role::Ultrapeer => {

@@ -39,8 +39,8 @@ impl Head {
                 Ok(None)
             };
         };
-        let whole = text(&bytes[..length]);
-        let mut lines = whole.lines();
+        let decoded = text(&bytes[..length]);
+        let mut lines = decoded.lines();
         let mut head = Head {
             line: lines.next().unwrap_or("").to_owned(),
             headers: Vec::new(),

@@ -36,6 +36,7 @@
 //! ```
 
 mod budget;
+mod compat;
 mod config;
 pub mod handshake;
 mod hosts;
@@ -50,6 +51,7 @@ pub mod wire;
 mod words;
 
 pub use budget::Rate;
+pub use compat::*;
 pub use config::{Config, MAX_LINKS, Role, Strategy};
 pub use hosts::may_call;
 pub use ids::{Guid, MalformedSha1, Sha1};
@@ -58,7 +60,9 @@ pub use mutant::Mutant;
 pub use output::{
     Action, Counts, Ending, Event, Found, LinkId, Outbox, PeerInfo, SearchId, Source, Turn,
 };
-pub use servent::{MAX_SEARCHES, MAX_TEXT_BYTES, Refused, Servent, USUAL_RESULTS, Wanted};
+pub use servent::{
+    MAX_SEARCHES, MAX_TEXT_BYTES, SearchCriteria, SearchError, Servent, USUAL_RESULTS,
+};
 pub use words::{Keywords, hash};
 
 /// An instant or a duration, in nanoseconds.

@@ -126,19 +126,19 @@ impl Library {
             .map(lists)
             .map(|lists| has_files(lists).then_some(lists));
         let mut lists: Vec<_> = lists.collect::<Option<_>>().unwrap_or_default();
-        lists.sort_by_key(|[one, other]| one.len() + other.len());
+        lists.sort_by_key(|[first, other]| first.len() + other.len());
         let Some(([stems, wholes], others)) = lists.split_first() else {
             return Vec::new();
         };
         let index = |posting: &u32| posting & self.index_mask;
-        let has = |list: &[u32], sought: u32| list.binary_search_by_key(&sought, index).is_ok();
+        let has = |list: &[u32], target: u32| list.binary_search_by_key(&target, index).is_ok();
         let wholes = wholes.iter().filter(|posting| !has(stems, index(posting)));
         let candidates = stems.iter().chain(wholes).map(index);
         candidates
             .filter(|index| {
                 others
                     .iter()
-                    .all(|[one, other]| has(one, *index) || has(other, *index))
+                    .all(|[first, other]| has(first, *index) || has(other, *index))
             })
             .filter(|index| keywords.matches(&self.files[*index as usize].name, None))
             .take(limit)

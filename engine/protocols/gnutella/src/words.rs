@@ -91,9 +91,11 @@ impl Folded {
         let is_ascii = self.0.is_ascii();
         self.runs().flat_map(move |mut run| {
             std::iter::from_fn(move || {
-                let alone =
-                    |run: &str| run.char_indices().find(|(_, letter)| stands_alone(*letter));
-                let end = match if is_ascii { None } else { alone(run) } {
+                let find_standalone = |run: &str| {
+                    run.char_indices()
+                        .find(|(_, letter)| is_standalone(*letter))
+                };
+                let end = match if is_ascii { None } else { find_standalone(run) } {
                     Some((0, letter)) => letter.len_utf8(),
                     Some((at, _)) => at,
                     None => run.len(),
@@ -173,7 +175,7 @@ fn add_joined(name: &str, others: &mut String) {
 }
 
 /// Returns whether a character is a word by itself: Thai, Lao, kana, CJK ideographs and Hangul syllables.
-fn stands_alone(letter: char) -> bool {
+fn is_standalone(letter: char) -> bool {
     matches!(u32::from(letter), 0x0e00..=0x0eff | 0x3040..=0x30ff | 0x3400..=0x9fff | 0xac00..=0xd7a3 | 0x2_0000..=0x3_ffff)
 }
 
@@ -271,7 +273,7 @@ impl Keywords {
     /// Returns whether a servent of any vendor may have a match. By convention, two thirds of the keywords suffice if
     /// there are three or more.
     pub(crate) fn are_mostly_in(&self, has: impl Fn(u32) -> bool) -> bool {
-        let there = self.usual.iter().filter(|hash| has(**hash)).count();
-        (self.usual.len() >= 3 && there * 3 >= self.usual.len() * 2) || self.are_all_in(has)
+        let present = self.usual.iter().filter(|hash| has(**hash)).count();
+        (self.usual.len() >= 3 && present * 3 >= self.usual.len() * 2) || self.are_all_in(has)
     }
 }

@@ -17,10 +17,10 @@ mod tests {
     use super::*;
     use crate::Message;
 
-    fn is_read(what: &[u8], planted: Option<CodecMutant>) -> bool {
+    fn is_read(input: &[u8], planted: Option<CodecMutant>) -> bool {
         let datagram = [
             b"d1:ad2:id20:aaaaaaaaaaaaaaaaaaaae1:q4:ping1:t1:t1:y1:q1:z",
-            what,
+            input,
             b"e",
         ]
         .concat();
@@ -28,18 +28,18 @@ mod tests {
     }
 
     #[test]
-    fn each_reads_what_has_to_be_refused() {
+    fn each_reads_what_has_to_be_rejected() {
         let cases: [(&[u8], CodecMutant); 4] = [
             (b"i007e", CodecMutant::LeadingZeros),
             (b"i-0e", CodecMutant::LeadingZeros),
             (b"18446744073709551619:abc", CodecMutant::LengthWraps),
             (b"i7e", CodecMutant::PortZero),
         ];
-        for (what, mutant) in cases {
+        for (input, mutant) in cases {
             let is_wellformed = mutant == CodecMutant::PortZero;
-            assert_eq!(is_read(what, None), is_wellformed);
+            assert_eq!(is_read(input, None), is_wellformed);
             let is_let_pass = is_wellformed || cfg!(debug_assertions);
-            assert_eq!(is_read(what, Some(mutant)), is_let_pass, "{mutant:?}");
+            assert_eq!(is_read(input, Some(mutant)), is_let_pass, "{mutant:?}");
         }
     }
 

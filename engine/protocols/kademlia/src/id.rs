@@ -52,9 +52,9 @@ impl Id {
         let random = Id::random(rng);
         let mut bytes = self.0;
         for (i, byte) in bytes.iter_mut().enumerate() {
-            let kept = bits.saturating_sub(i as u32 * 8).min(8);
-            // Mask the first `kept` bits of the byte. Use `u16`, because a shift by eight would overflow `u8`.
-            let mask = (0xff00_u16 >> kept) as u8;
+            let prefix_bits = bits.saturating_sub(i as u32 * 8).min(8);
+            // Mask the first `prefix_bits` bits of the byte. Use `u16`, because a shift by eight would overflow `u8`.
+            let mask = (0xff00_u16 >> prefix_bits) as u8;
             *byte = (*byte & mask) | (random.0[i] & !mask);
         }
         Id(bytes)

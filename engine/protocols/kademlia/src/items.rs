@@ -113,7 +113,7 @@ impl ItemStore {
         self.expire_at(now, target);
         let effect = match self.items.get(&target) {
             Some(stored) => stored.effect(put, planted)?,
-            None => Effect::Insert(self.room(now, own, source, target, limits)?),
+            None => Effect::Insert(self.victim(now, own, source, target, limits)?),
         };
         if let Some(mutable) = put.mutable
             && !self.has_signature(target, put)
@@ -218,7 +218,7 @@ impl ItemStore {
     }
 
     /// Returns the item to evict for a new one, if the store is full.
-    fn room(
+    fn victim(
         &mut self,
         now: Nanos,
         own: Id,

@@ -11,7 +11,7 @@
 //! - an unknown query that has a target decodes as [`Call::Unknown`] and is handled like `find_node`;
 //! - uncontactable addresses, such as those with port 0, are skipped in contact and peer lists and rejected in
 //!   announces;
-//! - [`Malformed::answer`] returns the error to send back. It exists only for queries with a readable transaction id,
+//! - [`Malformed::response`] returns the error to send back. It exists only for queries with a readable transaction id,
 //!   so a response never triggers another response.
 
 mod compact;
@@ -227,10 +227,10 @@ impl<'a> Message<'a> {
         assert_eq!(end, Some(b'e'), "encoded message is not a dictionary");
         bencode::write_bytes(out, b"z");
         // The combined size of the padding and its length prefix, which has at most four digits.
-        let wanted = missing.saturating_sub(PADDING_OVERHEAD - 1);
+        let needed = missing.saturating_sub(PADDING_OVERHEAD - 1);
         let digits = |padding: usize| padding.checked_ilog10().unwrap_or(0) as usize + 1;
-        let mut padding = wanted.saturating_sub(4);
-        while padding + digits(padding) < wanted {
+        let mut padding = needed.saturating_sub(4);
+        while padding + digits(padding) < needed {
             padding += 1;
         }
         bencode::write_bytes(out, &[0; DATAGRAM_LIMIT_BYTES][..padding]);

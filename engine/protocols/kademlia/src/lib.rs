@@ -50,6 +50,7 @@ mod codec_mutant;
 mod compat;
 mod config;
 mod expiry;
+mod external_address;
 mod hex;
 mod id;
 pub mod item;
@@ -68,7 +69,6 @@ mod rpc;
 mod saved;
 pub mod secure_id;
 mod server;
-mod sightings;
 mod source;
 mod store_mutant;
 mod table;
@@ -81,7 +81,7 @@ pub use expiry::SWEEP_INTERVAL;
 pub use id::{Distance, Id, IdError};
 pub use krpc::Message;
 pub use lookup::MAX_PEERS;
-pub use node::{MAX_REFRESHES, MAX_SEEDS, Node, Refused};
+pub use node::{LookupError, MAX_REFRESHES, MAX_SEEDS, Node};
 pub use output::{Event, Finished, LookupId, Outbox, Step};
 pub use request::{PutRequest, Request, SignedPut};
 pub use rpc::MAX_UNDER_WAY;
@@ -89,6 +89,6 @@ pub use saved::{SAVED_LIMIT_BYTES, Saved, SavedError};
 pub use server::Sibling;
 pub use store_mutant::StoreMutant;
 pub use table::{
-    BAD_AFTER, Health, Heard, MAX_REPLACEMENTS, QUESTIONABLE_AFTER, REFRESH_AFTER, RoundTrips,
-    Table,
+    BAD_AFTER, ContactOutcome, Health, MAX_REPLACEMENTS, QUESTIONABLE_AFTER, REFRESH_AFTER,
+    RoundTrips, Table,
 };

@@ -188,7 +188,7 @@ impl Limiter {
 
     /// Returns whether a response of `bytes` may be sent now. If not, the caller drops it, since a delayed response is
     /// useless.
-    pub fn admit_answer(&mut self, now: Nanos, bytes: usize, limits: &RateLimits) -> bool {
+    pub fn admit_response(&mut self, now: Nanos, bytes: usize, limits: &RateLimits) -> bool {
         let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
         let (rate, burst) = (limits.bytes_per_second, limits.byte_burst);
         self.sent.take(now, bytes, rate, burst)

@@ -20,7 +20,7 @@ use holdfast_planted::planted;
 
 /// The maximum number of unqueried candidates per path, in multiples of k. Malicious nodes must advertise this many
 /// closer fake contacts to displace the honest ones.
-const KEPT: usize = 16;
+const CANDIDATES_PER_K: usize = 16;
 /// The number of routing table contacts that seed a path, in multiples of k.
 pub(crate) const SEED_CONTACTS: usize = 4;
 /// Up to one silent node per this many responders is attributed to packet loss. Beyond that, silent nodes are presumed
@@ -256,9 +256,9 @@ impl<A: Endpoint> Lookup<A> {
         let distance = distance(self.target, contact.id, config.mutant);
         let list = &self.paths[path];
         // Most returned contacts are already known, or farther than all retained ones.
-        let kept = config.k * KEPT;
+        let capacity = config.k * CANDIDATES_PER_K;
         let fresh = list.iter().filter(|c| c.state == State::Fresh);
-        if fresh.count() >= kept && list.last().is_some_and(|last| last.distance < distance) {
+        if fresh.count() >= capacity && list.last().is_some_and(|last| last.distance < distance) {
             return;
         }
         if self.is_known(&contact) {
@@ -285,7 +285,7 @@ impl<A: Endpoint> Lookup<A> {
         }
         // Drop the farthest unqueried candidate. Queried candidates are never dropped.
         let fresh = list.iter().filter(|c| c.state == State::Fresh).count();
-        if fresh > kept
+        if fresh > capacity
             && let Some(last) = list.iter().rposition(|c| c.state == State::Fresh)
         {
             list.remove(last);
@@ -403,13 +403,19 @@ impl<A: Endpoint> Lookup<A> {
     }
 
     /// Records the response to the query sent at `sent`, and returns that query's step.
-    pub fn answered(&mut self, path: usize, index: usize, sent: Nanos, now: Nanos) -> Option<u16> {
+    pub fn record_response(
+        &mut self,
+        path: usize,
+        index: usize,
+        sent: Nanos,
+        now: Nanos,
+    ) -> Option<u16> {
         let candidate = &mut self.paths[path][index];
         candidate.state = State::Responded;
         self.replies += 1;
-        let asked_after = sent - self.began;
+        let sent_after = sent - self.began;
         let is_of =
-            |step: &Step<A>| step.contact == candidate.contact && step.asked_after == asked_after;
+            |step: &Step<A>| step.contact == candidate.contact && step.asked_after == sent_after;
         let last = candidate.step?;
         let step = match is_of(&self.steps[usize::from(last)]) {
             true => last,
@@ -452,17 +458,17 @@ impl<A: Endpoint> Lookup<A> {
 
     /// Returns the k closest nodes that responded.
     pub fn closest(&self, config: &Config) -> Vec<&Candidate<A>> {
-        let mut answered = self.responders_by_distance();
-        answered.truncate(config.k);
-        answered
+        let mut responders = self.responders_by_distance();
+        responders.truncate(config.k);
+        responders
     }
 
     fn responders_by_distance(&self) -> Vec<&Candidate<A>> {
         let all = self.paths.iter().flatten();
-        let mut answered: Vec<&Candidate<A>> =
+        let mut responders: Vec<&Candidate<A>> =
             all.filter(|c| c.state == State::Responded).collect();
-        answered.sort_unstable_by_key(|candidate| candidate.distance);
-        answered
+        responders.sort_unstable_by_key(|candidate| candidate.distance);
+        responders
     }
 
     /// Records the version that a node has of the item being put.
@@ -511,12 +517,12 @@ impl<A: Endpoint> Lookup<A> {
     /// Returns the first k nodes that responded.
     fn first(&self, config: &Config) -> Vec<&Candidate<A>> {
         let all = self.paths.iter().flatten();
-        let mut answered: Vec<&Candidate<A>> =
+        let mut responders: Vec<&Candidate<A>> =
             all.filter(|c| c.state == State::Responded).collect();
         let after = |step: u16| self.steps[usize::from(step)].answered_after;
-        answered.sort_by_key(|candidate| candidate.step.and_then(after));
-        answered.truncate(config.k);
-        answered
+        responders.sort_by_key(|candidate| candidate.step.and_then(after));
+        responders.truncate(config.k);
+        responders
     }
 
     /// Counts a store request that was rejected with this error code.
@@ -579,17 +585,17 @@ impl<A: Endpoint> Lookup<A> {
 
     /// Returns the hop count and the total round-trip time of the referral chain that led to a step.
     pub fn referral_chain(&self, step: Option<u16>) -> (u32, Nanos) {
-        let (mut hops, mut took) = (0, 0);
+        let (mut hops, mut elapsed) = (0, 0);
         let mut at = step;
         while let Some(step) = at {
             let step = &self.steps[usize::from(step)];
             hops += 1;
-            took += step
+            elapsed += step
                 .answered_after
-                .map_or(0, |answered| answered - step.asked_after);
+                .map_or(0, |responded_after| responded_after - step.asked_after);
             at = step.named_by;
         }
-        (hops, took)
+        (hops, elapsed)
     }
 }
 

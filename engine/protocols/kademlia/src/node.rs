@@ -8,6 +8,7 @@ pub use maintenance::MAX_REFRESHES;
 use crate::{
     Id,
     config::{Config, Mutant, Nanos},
+    external_address::AddressVotes,
     items::ItemStore,
     krpc::{
         Body, Call, Contact, Endpoint, ErrorCode, ErrorReply, Message, Query, REPLY_LIMIT_BYTES,
@@ -22,8 +23,7 @@ use crate::{
     request::Request,
     rpc::{Overdue, Purpose, Rpc, Rpcs},
     server::{QueryContext, Sibling},
-    sightings::Sightings,
-    table::{Health, Heard, Table},
+    table::{ContactOutcome, Health, Table},
     token::Tokens,
 };
 use holdfast_planted::planted;
@@ -43,7 +43,7 @@ const MAX_PROBES: usize = 16;
 
 /// An error from starting a lookup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-pub enum Refused {
+pub enum LookupError {
     /// The limit on concurrent lookups has been reached.
     #[error("too many concurrent lookups")]
     Busy,
@@ -80,7 +80,7 @@ pub struct Node<A> {
     pub(crate) limiter: Limiter,
     pub(crate) rpcs: Rpcs<A>,
     pacer: Pacer<A>,
-    sightings: Sightings,
+    address_votes: AddressVotes,
     /// The local listen port, if known.
     port: Option<NonZeroU16>,
     lookups: Vec<(LookupReason, Lookup<A>)>,
@@ -111,7 +111,7 @@ impl<A: Endpoint> Node<A> {
             config,
             rpcs: Rpcs::new(),
             pacer: Pacer::default(),
-            sightings: Sightings::default(),
+            address_votes: AddressVotes::default(),
             port: None,
             lookups: Vec::new(),
             next_lookup: 0,
@@ -139,9 +139,9 @@ impl<A: Endpoint> Node<A> {
         let contacts: Vec<Contact<A>> = self.table.contacts().collect();
         self.id = id;
         self.table = Table::new(id, now);
-        let answered = now.saturating_sub(crate::table::QUESTIONABLE_AFTER + 1);
+        let responded_at = now.saturating_sub(crate::table::QUESTIONABLE_AFTER + 1);
         for contact in contacts {
-            self.adopt(answered, contact);
+            self.adopt(responded_at, contact);
         }
         self.start_self_lookup(now, rng, out);
     }
@@ -181,11 +181,12 @@ impl<A: Endpoint> Node<A> {
         self.rpcs.len()
     }
 
-    /// Adds a contact that last responded at `answered`, without verifying it. The contact must come from a saved table
+    /// Adds a contact that last responded at `responded_at`, without verifying it. The contact must come from a saved table
     /// or another trusted source.
-    pub fn adopt(&mut self, answered: Nanos, contact: Contact<A>) {
+    pub fn adopt(&mut self, responded_at: Nanos, contact: Contact<A>) {
         let config = self.config.clone();
-        self.table.heard(answered, contact, None, &config);
+        self.table
+            .record_response(responded_at, contact, None, &config);
     }
 
     /// Adds bootstrap addresses and starts joining the network.
@@ -206,7 +207,7 @@ impl<A: Endpoint> Node<A> {
         request: Request,
         rng: &mut dyn RngCore,
         out: &mut Outbox<A>,
-    ) -> Result<LookupId, Refused> {
+    ) -> Result<LookupId, LookupError> {
         self.start_with(now, request, &[], rng, out)
     }
 
@@ -220,15 +221,15 @@ impl<A: Endpoint> Node<A> {
         named: &[Contact<A>],
         rng: &mut dyn RngCore,
         out: &mut Outbox<A>,
-    ) -> Result<LookupId, Refused> {
+    ) -> Result<LookupId, LookupError> {
         let requested = self
             .lookups
             .iter()
             .filter(|(reason, _)| *reason == LookupReason::Requested);
         if requested.count() >= self.config.lookups {
-            return Err(Refused::Busy);
+            return Err(LookupError::Busy);
         }
-        let target = request.target().map_err(Refused::Invalid)?;
+        let target = request.target().map_err(LookupError::Invalid)?;
         Ok(self.begin(
             now,
             LookupReason::Requested,
@@ -380,7 +381,7 @@ impl<A: Endpoint> Node<A> {
                 Body::Error(error) => self.error(now, from, &message, *error, rng, out),
             },
             Err(malformed) => {
-                if let Some(response) = malformed.answer()
+                if let Some(response) = malformed.response()
                     && self.admits(now, from)
                 {
                     self.send(now, from, response, out);
@@ -404,7 +405,7 @@ impl<A: Endpoint> Node<A> {
         };
         if planted!(self.config.mutant, AliveByAsking) {
             let config = self.config.clone();
-            self.table.heard(now, contact, None, &config);
+            self.table.record_response(now, contact, None, &config);
         }
         if planted!(self.config.mutant, UnverifiedCounted) {
             let config = self.config.clone();
@@ -414,9 +415,9 @@ impl<A: Endpoint> Node<A> {
             // A read-only node would not respond.
             return;
         }
-        let is_wanted = self.table.has_room_for(query.id, &self.config);
+        let has_room = self.table.has_room_for(query.id, &self.config);
         let is_new = !self.proven.has(now, from);
-        if (is_wanted || is_new) && self.rpcs.len() < MAX_PROBES && !self.rpcs.has_query_to(from) {
+        if (has_room || is_new) && self.rpcs.len() < MAX_PROBES && !self.rpcs.has_query_to(from) {
             self.ping(now, contact, rng, out);
         }
     }
@@ -499,11 +500,11 @@ impl<A: Endpoint> Node<A> {
         out: &mut Outbox<A>,
     ) {
         let mutant = self.config.mutant;
-        let Some(rpc) = self.rpcs.answered(from, message.transaction, mutant) else {
+        let Some(rpc) = self.rpcs.take_matching(from, message.transaction, mutant) else {
             return;
         };
-        let took = now.saturating_sub(rpc.sent + rpc.delay);
-        self.rpcs.measured(took);
+        let rtt = now.saturating_sub(rpc.sent + rpc.delay);
+        self.rpcs.measured(rtt);
         self.proven.add(now, from, self.config.proven);
         if self.config.pace.is_some() {
             let own = self.config.version.as_ref().map(|version| &version[..]);
@@ -512,7 +513,7 @@ impl<A: Endpoint> Node<A> {
         }
         if self.config.learns_address
             && let Some(seen) = message.requester
-            && let Some(ip) = self.sightings.add(from, seen.ip())
+            && let Some(ip) = self.address_votes.add(from, seen.ip())
         {
             out.events.push(Event::SeenAt((ip, seen.port()).into()));
         }
@@ -532,11 +533,11 @@ impl<A: Endpoint> Node<A> {
                     lookup.shown(&meant, contact, &config);
                 }
             }
-            self.heard(now, contact, Some(took), rng, out);
+            self.record_response(now, contact, Some(rtt), rng, out);
             self.lost(now, rpc, rng, out);
             return;
         }
-        self.heard(now, contact, Some(took), rng, out);
+        self.record_response(now, contact, Some(rtt), rng, out);
         match rpc.purpose {
             Purpose::Ping => {}
             Purpose::Seed => self.start_self_lookup(now, rng, out),
@@ -555,7 +556,7 @@ impl<A: Endpoint> Node<A> {
         out: &mut Outbox<A>,
     ) {
         let mutant = self.config.mutant;
-        let Some(rpc) = self.rpcs.answered(from, message.transaction, mutant) else {
+        let Some(rpc) = self.rpcs.take_matching(from, message.transaction, mutant) else {
             return;
         };
         self.proven.add(now, from, self.config.proven);
@@ -573,22 +574,22 @@ impl<A: Endpoint> Node<A> {
     }
 
     /// Records a response from a contact.
-    fn heard(
+    fn record_response(
         &mut self,
         now: Nanos,
         contact: Contact<A>,
-        took: Option<Nanos>,
+        rtt: Option<Nanos>,
         rng: &mut dyn RngCore,
         out: &mut Outbox<A>,
     ) {
         let config = self.config.clone();
         let was_deserted = self.table.is_deserted();
-        let heard = self.table.heard(now, contact, took, &config);
-        if was_deserted || heard == Heard::Entered {
+        let outcome = self.table.record_response(now, contact, rtt, &config);
+        if was_deserted || outcome == ContactOutcome::Entered {
             self.rejoin_backoff = maintenance::REJOIN.0;
             self.schedule_rejoin(now);
         }
-        if let Heard::Spare(Some(silent)) = heard {
+        if let ContactOutcome::Spare(Some(silent)) = outcome {
             self.ping(now, silent, rng, out);
         }
     }
@@ -701,7 +702,7 @@ impl<A: Endpoint> Node<A> {
             + self.table.heap_bytes()
             + self.rpcs.heap_bytes()
             + self.pacer.heap_bytes()
-            + self.sightings.heap_bytes()
+            + self.address_votes.heap_bytes()
             + self.proven.heap_bytes()
             + self.limiter.heap_bytes()
             + self.items.heap_bytes()

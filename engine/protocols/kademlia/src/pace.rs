@@ -153,10 +153,10 @@ impl<A: Endpoint> Pacer<A> {
     /// Returns the heap usage in bytes, excluding B-tree overhead.
     pub fn heap_bytes(&self) -> usize {
         let waiting = self.waiting.values().map(|query| query.datagram.len());
-        let each = size_of::<((Nanos, u64), Waiting<A>)>();
+        let entry_bytes = size_of::<((Nanos, u64), Waiting<A>)>();
         self.buckets.len() * size_of::<(A, Nanos)>()
             + self.same_client.len() * size_of::<A>()
-            + self.waiting.len() * each
+            + self.waiting.len() * entry_bytes
             + waiting.sum::<usize>()
     }
 }
@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn what_waits_is_sent_in_order_and_whom_it_asked_is_forgotten() {
+    fn what_waits_is_sent_in_order_and_whom_it_queried_is_forgotten() {
         let mut pacer = Pacer::default();
         for port in [3, 1, 2] {
             pacer.hold(u64::from(port) * SECOND, query(port, 0, None));

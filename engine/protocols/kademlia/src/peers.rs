@@ -186,8 +186,8 @@ impl<A: Endpoint> PeerStore<A> {
     ) {
         out.clear();
         let live = self.live(now, info_hash);
-        let wanted = live.filter(|peer| !(no_seeds && peer.is_seed));
-        out.extend(wanted.map(|peer| peer.address));
+        let eligible = live.filter(|peer| !(no_seeds && peer.is_seed));
+        out.extend(eligible.map(|peer| peer.address));
         let (chosen, _) = out.partial_shuffle(rng, limit);
         let chosen = chosen.len();
         // The chosen peers are at the end.
@@ -232,10 +232,10 @@ impl<A: Endpoint> PeerStore<A> {
             let ids = self.torrents.keys().copied();
             sample.ids = ids.choose_multiple(rng, limit);
             sample.ids.shuffle(rng);
-            let is_kept = !fits;
+            let is_cached = !fits;
             let longest = u64::from(crate::krpc::INTERVAL_LIMIT_SECONDS) * SECOND;
             let interval = limits.sample_interval.min(longest);
-            sample.until = if is_kept {
+            sample.until = if is_cached {
                 now.saturating_add(interval)
             } else {
                 now

@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn who_answered_is_believed_for_a_while_and_few_are_remembered() {
+    fn responders_are_trusted_for_a_while_and_few_are_remembered() {
         let mut proven = Proven::default();
         for port in 1..=3 {
             proven.add(u64::from(port) * SECOND, address(port), 2);
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn who_answers_again_is_believed_for_longer_and_kept_once() {
+    fn a_repeat_responder_is_trusted_for_longer_and_stored_once() {
         let mut proven = Proven::default();
         for half in 0..10 {
             let now = half * PERIOD / 2;

@@ -139,7 +139,7 @@ impl<A: Endpoint> Rpcs<A> {
     }
 
     /// Removes and returns the query that matches a response from `from`.
-    pub fn answered(
+    pub fn take_matching(
         &mut self,
         from: A,
         transaction: &[u8],
@@ -160,8 +160,8 @@ impl<A: Endpoint> Rpcs<A> {
     }
 
     /// Records a round-trip time sample.
-    pub fn measured(&mut self, took: Nanos) {
-        self.trips.measured(took);
+    pub fn measured(&mut self, rtt: Nanos) {
+        self.trips.measured(rtt);
     }
 
     /// Returns the next query whose deadline has passed, with its new timeout stage.

@@ -134,17 +134,17 @@ mod tests {
     }
 
     #[test]
-    fn whatever_was_torn_is_refused() {
-        let whole = saved().encode();
-        for length in 0..whole.len() {
+    fn whatever_was_torn_is_rejected() {
+        let intact = saved().encode();
+        for length in 0..intact.len() {
             assert!(
-                Saved::decode(&whole[..length]).is_err(),
+                Saved::decode(&intact[..length]).is_err(),
                 "{length} bytes of it"
             );
         }
-        for index in 0..whole.len() {
+        for index in 0..intact.len() {
             for bit in 0..8 {
-                let mut other = whole.clone();
+                let mut other = intact.clone();
                 other[index] ^= 1 << bit;
                 assert!(Saved::decode(&other).is_err(), "byte {index}, bit {bit}");
             }

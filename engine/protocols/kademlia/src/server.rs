@@ -78,7 +78,7 @@ impl<A: Endpoint> Node<A> {
             let _ = fit(message, limit, bytes);
         });
         let length = out.bytes.len() - start;
-        if !self.limiter.admit_answer(now, length, &self.config.rates) {
+        if !self.limiter.admit_response(now, length, &self.config.rates) {
             out.take_back(start);
         }
     }

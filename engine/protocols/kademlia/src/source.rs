@@ -29,29 +29,29 @@ impl Source {
 pub(crate) struct Shares {
     /// The entries, sorted. They are stored contiguously because there are at most a few thousand and each eviction
     /// scans them all.
-    held: Vec<(Source, Id)>,
+    entries: Vec<(Source, Id)>,
 }
 
 impl Shares {
     pub(crate) fn add(&mut self, source: Source, id: Id) {
-        let at = self.held.partition_point(|held| *held < (source, id));
-        self.held.insert(at, (source, id));
+        let at = self.entries.partition_point(|entry| *entry < (source, id));
+        self.entries.insert(at, (source, id));
     }
 
     pub(crate) fn remove(&mut self, source: Source, id: Id) {
-        let at = self.held.binary_search(&(source, id));
+        let at = self.entries.binary_search(&(source, id));
         debug_assert!(at.is_ok(), "stored entry has no source");
         if let Ok(at) = at {
-            self.held.remove(at);
+            self.entries.remove(at);
         }
-        if self.held.is_empty() {
-            self.held = Vec::new();
+        if self.entries.is_empty() {
+            self.entries = Vec::new();
         }
     }
 
     /// Returns the heap usage in bytes.
     pub(crate) fn heap_bytes(&self) -> usize {
-        self.held.capacity() * size_of::<(Source, Id)>()
+        self.entries.capacity() * size_of::<(Source, Id)>()
     }
 
     /// Returns the entry to evict in favour of `candidate` from `source`, or `None` if that would be `candidate` itself.
@@ -59,12 +59,12 @@ impl Shares {
     /// Scans all entries once, which takes a few microseconds for two thousand.
     pub(crate) fn victim(&self, own: Id, source: Source, candidate: Id) -> Option<Id> {
         // Find the source with the most entries, and its farthest entry.
-        let candidate_alone = (1, own.distance(candidate));
-        let mut worst = candidate_alone;
-        for run in self.held.chunk_by(|(a, _), (b, _)| a == b) {
+        let candidate_rank = (1, own.distance(candidate));
+        let mut worst = candidate_rank;
+        for run in self.entries.chunk_by(|(a, _), (b, _)| a == b) {
             let distances = run.iter().map(|(_, id)| own.distance(*id));
             let (others, farthest) = match run[0].0 == source {
-                true => candidate_alone,
+                true => candidate_rank,
                 false => (0, Distance::ZERO),
             };
             let farthest = distances.fold(farthest, Distance::max);
@@ -95,14 +95,14 @@ mod tests {
     proptest! {
         /// The evicted entry belongs to the source with the most entries, counting the new one, and is the farthest of them.
         #[test]
-        fn the_farthest_of_who_has_most_gives_way(
-            held in prop::collection::btree_map(any::<[u8; 20]>(), 0_u64..5, 0..30),
+        fn the_farthest_entry_of_the_largest_source_is_evicted(
+            entries in prop::collection::btree_map(any::<[u8; 20]>(), 0_u64..5, 0..30),
             candidate in any::<[u8; 20]>(),
             source in 0_u64..6,
             own in any::<[u8; 20]>(),
         ) {
             let (own, candidate, source) = (Id::new(own), Id::new(candidate), Source(source));
-            let mut all: Vec<(Source, Id)> = held
+            let mut all: Vec<(Source, Id)> = entries
                 .into_iter()
                 .map(|(id, source)| (Source(source), Id::new(id)))
                 .filter(|(_, id)| *id != candidate)

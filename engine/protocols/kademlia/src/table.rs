@@ -53,8 +53,8 @@ pub struct RoundTrips {
 
 impl RoundTrips {
     /// Records a round-trip time sample.
-    pub fn measured(&mut self, took: Nanos) {
-        let millis = (took / 1_000_000).min(8_000) as i32;
+    pub fn measured(&mut self, rtt: Nanos) {
+        let millis = (rtt / 1_000_000).min(8_000) as i32;
         if self.mean == 0 {
             self.mean = (millis * 8).max(1) as u16;
             self.deviation = (millis * 2) as u16;
@@ -88,7 +88,7 @@ struct Entry<A> {
     contact: Contact<A>,
     trips: RoundTrips,
     /// The time of the last response.
-    answered: Tick,
+    last_response: Tick,
     /// The number of failed queries since the last response.
     failures: u8,
     /// Whether a liveness ping is in flight.
@@ -111,7 +111,7 @@ struct Bucket {
 
 /// The outcome of recording a response from a contact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Heard<A> {
+pub enum ContactOutcome<A> {
     /// The contact was already in the table.
     Known,
     /// The contact was added to the table.
@@ -193,7 +193,9 @@ impl<A: Endpoint> Table<A> {
         for entry in &self.entries {
             let count = match entry {
                 entry if entry.is_bad() => &mut health.bad,
-                entry if entry.answered.age(now) > QUESTIONABLE_AFTER => &mut health.questionable,
+                entry if entry.last_response.age(now) > QUESTIONABLE_AFTER => {
+                    &mut health.questionable
+                }
                 _ => &mut health.good,
             };
             *count += 1;
@@ -254,33 +256,33 @@ impl<A: Endpoint> Table<A> {
             || self.entries[range].iter().any(Entry::is_bad)
     }
 
-    /// Records that a contact responded to a query sent to its address, with round-trip time `took`.
-    pub fn heard(
+    /// Records that a contact responded to a query sent to its address, with round-trip time `rtt`.
+    pub fn record_response(
         &mut self,
         now: Nanos,
         contact: Contact<A>,
-        took: Option<Nanos>,
+        rtt: Option<Nanos>,
         config: &Config,
-    ) -> Heard<A> {
+    ) -> ContactOutcome<A> {
         if contact.id == self.own {
-            return Heard::KeptOut;
+            return ContactOutcome::KeptOut;
         }
         if let Some(index) = self.position(contact.id) {
             let entry = &mut self.entries[index];
             if entry.contact.address == contact.address {
-                entry.answered = Tick::of(now);
+                entry.last_response = Tick::of(now);
                 entry.failures = 0;
                 entry.is_checked = false;
-                if let Some(took) = took {
-                    entry.trips.measured(took);
+                if let Some(rtt) = rtt {
+                    entry.trips.measured(rtt);
                 }
                 let bucket = self.bucket_of(contact.id);
                 self.buckets[bucket].touched = Tick::of(now);
-                return Heard::Known;
+                return ContactOutcome::Known;
             }
             // Another address has this id, and keeps it unless it has gone bad.
             if !entry.is_bad() {
-                return Heard::KeptOut;
+                return ContactOutcome::KeptOut;
             }
             self.remove(index);
         }
@@ -294,39 +296,39 @@ impl<A: Endpoint> Table<A> {
         }
         let ip = contact.address.into().ip();
         if config.secure_ids && !secure_id::is_valid_planted(contact.id, ip, config.mutant) {
-            return Heard::KeptOut;
+            return ContactOutcome::KeptOut;
         }
-        self.enter(now, contact, took, config)
+        self.enter(now, contact, rtt, config)
     }
 
     fn enter(
         &mut self,
         now: Nanos,
         contact: Contact<A>,
-        took: Option<Nanos>,
+        rtt: Option<Nanos>,
         config: &Config,
-    ) -> Heard<A> {
+    ) -> ContactOutcome<A> {
         let mut entry = Entry {
             contact,
             trips: RoundTrips::default(),
-            answered: Tick::of(now),
+            last_response: Tick::of(now),
             failures: 0,
             is_checked: false,
         };
-        if let Some(took) = took {
-            entry.trips.measured(took);
+        if let Some(rtt) = rtt {
+            entry.trips.measured(rtt);
         }
         loop {
             let bucket = self.bucket_of(contact.id);
             if !self.is_diverse(bucket, contact.address, config) {
-                return Heard::KeptOut;
+                return ContactOutcome::KeptOut;
             }
             let range = self.range(bucket);
             let is_full = range.len() >= self.capacity(bucket, config)
                 && !planted!(config.mutant, BucketOverfull);
             if !is_full {
                 self.insert(bucket, entry);
-                return Heard::Entered;
+                return ContactOutcome::Entered;
             }
             if bucket + 1 == self.buckets.len() && self.buckets.len() < Id::BITS as usize {
                 self.split();
@@ -340,15 +342,16 @@ impl<A: Endpoint> Table<A> {
             if let Some(index) = replaced {
                 self.remove(index);
                 self.insert(bucket, entry);
-                return Heard::Entered;
+                return ContactOutcome::Entered;
             }
             self.add_replacement(contact, config);
             // Pick the least recently seen contact, if it is questionable.
             let entries = self.entries[range].iter_mut();
-            let silent = entries.min_by_key(|entry| entry.answered);
-            let silent = silent
-                .filter(|entry| !entry.is_checked && entry.answered.age(now) > QUESTIONABLE_AFTER);
-            return Heard::Spare(silent.map(|entry| {
+            let silent = entries.min_by_key(|entry| entry.last_response);
+            let silent = silent.filter(|entry| {
+                !entry.is_checked && entry.last_response.age(now) > QUESTIONABLE_AFTER
+            });
+            return ContactOutcome::Spare(silent.map(|entry| {
                 entry.is_checked = true;
                 entry.contact
             }));
@@ -368,7 +371,7 @@ impl<A: Endpoint> Table<A> {
         for bucket in &mut self.buckets[bucket..] {
             bucket.end += 1;
         }
-        self.buckets[bucket].touched = entry.answered.max(self.buckets[bucket].touched);
+        self.buckets[bucket].touched = entry.last_response.max(self.buckets[bucket].touched);
     }
 
     fn remove(&mut self, index: usize) {
@@ -432,12 +435,12 @@ impl<A: Endpoint> Table<A> {
         });
         let bucket = self.bucket_of(contact.id);
         let is_here = |replacement: &Contact<A>| self.bucket_of(replacement.id) == bucket;
-        let here = self
+        let in_bucket = self
             .replacements
             .iter()
             .filter(|replacement| is_here(replacement))
             .count();
-        let oldest = match here >= config.k {
+        let oldest = match in_bucket >= config.k {
             true => self.replacements.iter().position(is_here),
             false => (self.replacements.len() >= MAX_REPLACEMENTS).then_some(0),
         };
@@ -486,8 +489,8 @@ impl<A: Endpoint> Table<A> {
         // the target, and then the shallower buckets in turn.
         let mut take = |range: std::ops::Range<usize>| {
             let entries = self.entries[range].iter();
-            let wanted = entries.filter(|entry| with_bad || !entry.is_bad());
-            out.extend(wanted.map(|entry| entry.contact));
+            let eligible = entries.filter(|entry| with_bad || !entry.is_bad());
+            out.extend(eligible.map(|entry| entry.contact));
             out.len() - begin >= count
         };
         let mut has_enough = take(self.range(bucket));

@@ -80,7 +80,7 @@ impl Config {
             ),
         ];
         match checks.into_iter().find(|(holds, _)| !holds) {
-            Some((_, why)) => Err(ConfigError::Invalid(why)),
+            Some((_, reason)) => Err(ConfigError::Invalid(reason)),
             None => Ok(()),
         }
     }

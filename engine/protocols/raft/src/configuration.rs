@@ -292,12 +292,12 @@ impl Configuration {
 
     /// Rebuilds a configuration from the two parts that a snapshot stores.
     pub fn join(membership: &Membership, joint: Option<&Joint>) -> Configuration {
-        let mut whole = Configuration::from(membership);
+        let mut combined = Configuration::from(membership);
         if let Some(joint) = joint {
-            whole.outgoing.clone_from(&joint.outgoing);
-            whole.learners_next.clone_from(&joint.learners_next);
-            whole.auto_leave = joint.auto_leave;
+            combined.outgoing.clone_from(&joint.outgoing);
+            combined.learners_next.clone_from(&joint.learners_next);
+            combined.auto_leave = joint.auto_leave;
         }
-        whole
+        combined
     }
 }

@@ -136,9 +136,9 @@ impl RaftLog {
             }
             count += 1;
         }
-        let mut taken = Vec::with_capacity(count);
-        taken.extend(self.range(from, to).take(count).cloned());
-        taken
+        let mut entries = Vec::with_capacity(count);
+        entries.extend(self.range(from, to).take(count).cloned());
+        entries
     }
 
     pub fn push(&mut self, entry: Entry) {

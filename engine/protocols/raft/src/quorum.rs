@@ -19,13 +19,13 @@ pub fn committed(voters: &[NodeId], mut acked: impl FnMut(NodeId) -> Option<Inde
     if n == 0 {
         return Index::MAX;
     }
-    let mut few = [0; 8];
-    let mut many = Vec::new();
-    let indexes: &mut [Index] = if n <= few.len() {
-        &mut few[..n]
+    let mut on_stack = [0; 8];
+    let mut on_heap = Vec::new();
+    let indexes: &mut [Index] = if n <= on_stack.len() {
+        &mut on_stack[..n]
     } else {
-        many.resize(n, 0);
-        &mut many
+        on_heap.resize(n, 0);
+        &mut on_heap
     };
     for (slot, id) in indexes.iter_mut().zip(voters) {
         *slot = acked(*id).unwrap_or(0);

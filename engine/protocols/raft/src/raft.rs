@@ -320,7 +320,7 @@ impl Raft {
                     self.handle_join_response(now, response);
                 }
                 Body::Admit { until, .. } => self.handle_admission(now, from, term, until),
-                _ if self.is_blank() || self.is_alone_without(from) => {}
+                _ if self.is_blank() || self.is_sole_voter_without(from) => {}
                 _ => self.step(now, message),
             }
             self.finish_joining(now);
@@ -521,8 +521,8 @@ impl Raft {
     /// Campaigns immediately, unless another node may hold a lease that depends on this one.
     pub fn campaign(&mut self, now: Nanos) {
         self.wake(now);
-        let is_alone = self.configuration.is_alone(self.config.id);
-        let is_bound = self.config.lease_reads && now < self.promised_until && !is_alone;
+        let is_sole_voter = self.configuration.is_alone(self.config.id);
+        let is_bound = self.config.lease_reads && now < self.promised_until && !is_sole_voter;
         if self.role != Role::Leader && self.is_promotable() && !is_bound {
             self.start_campaign(now, Campaign::Timeout);
         }

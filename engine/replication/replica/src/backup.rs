@@ -1,8 +1,8 @@
 //! Capturing a group's state for a backup, and bootstrapping a new group from such a state.
 
 use crate::{
-    DiskAccess, DiskMachineError, GroupRecord, HeldFile, RequestError, State, StateMachine, Store,
-    StoreCommand, StoreError, StoreOptions, snapshot,
+    DiskAccess, DiskMachineError, GroupRecord, PinnedFile, RequestError, State, StateMachine,
+    Store, StoreCommand, StoreError, StoreOptions, snapshot,
 };
 use holdfast_host::Disk;
 use holdfast_raft::{HardState, Index, Term};
@@ -17,7 +17,7 @@ pub struct Captured<S> {
     /// The index of the last entry for the disk state machine.
     pub on_disk: Index,
     /// The disk state machine's data.
-    pub file: HeldFile,
+    pub file: PinnedFile,
 }
 
 impl<S> Captured<S> {

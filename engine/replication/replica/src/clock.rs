@@ -57,8 +57,8 @@ impl ClusterClock {
 
         times.retain(|_, time| !is_close(*time, median));
         let seconds_ahead = |time: u64| time.wrapping_sub(median).cast_signed() / 1_000_000_000;
-        let wrong = times.into_iter();
-        wrong
+        let readings = times.into_iter();
+        readings
             .map(|(node, time)| (node, seconds_ahead(time)))
             .collect()
     }
@@ -143,8 +143,8 @@ impl Clock for ClusterClock {
     }
 }
 
-fn is_close(one: u64, other: u64) -> bool {
-    Duration::from_nanos(one.abs_diff(other)) <= MAX_CLOCK_OFFSET
+fn is_close(left: u64, other: u64) -> bool {
+    Duration::from_nanos(left.abs_diff(other)) <= MAX_CLOCK_OFFSET
 }
 
 #[cfg(test)]
@@ -197,10 +197,10 @@ mod tests {
             (&[DAY, DAY, 0, 0, 0], 0, &[1, 2]),
             (&[DAY, 0], 0, &[1]),
         ];
-        for (errors, expected, wrong) in cases {
+        for (errors, expected, skewed) in cases {
             let clock = clock(errors);
             assert_eq!(clock.unix_time().as_nanos(), time(expected), "{errors:?}");
-            assert_eq!(Vec::from_iter(clock.wrong_clocks(1).into_keys()), wrong);
+            assert_eq!(Vec::from_iter(clock.wrong_clocks(1).into_keys()), skewed);
         }
     }
 

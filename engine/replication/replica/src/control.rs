@@ -74,7 +74,7 @@ impl Comparison {
         };
         let hashes: Vec<u64> = voters.iter().filter_map(hash_of).collect();
         let has_majority =
-            |hash: &&u64| hashes.iter().filter(|it| it == hash).count() * 2 > voters.len();
+            |hash: &&u64| hashes.iter().filter(|other| other == hash).count() * 2 > voters.len();
         match hashes.iter().find(has_majority) {
             Some(hash) if *hash == own => Agreement::WithMajority,
             Some(_) => Agreement::Diverged,

@@ -48,41 +48,41 @@ pub struct DiskMachineError(pub String);
 ///
 /// The file may be virtual, with its parts stored in several files.
 #[derive(Clone)]
-pub struct HeldFile {
-    parts: Arc<[HeldPart]>,
-    is_held: Arc<AtomicBool>,
+pub struct PinnedFile {
+    parts: Arc<[PinnedPart]>,
+    is_pinned: Arc<AtomicBool>,
     check: Option<Check>,
 }
 
 /// A check that reads a state machine's file and returns false if it is corrupt.
 type Check = Arc<dyn Fn(&mut dyn Disk) -> bool + Send + Sync>;
 
-impl Debug for HeldFile {
+impl Debug for PinnedFile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("HeldFile").field(&self.parts).finish()
+        f.debug_tuple("PinnedFile").field(&self.parts).finish()
     }
 }
 
-/// A part of a [`HeldFile`].
+/// A part of a [`PinnedFile`].
 #[derive(Clone, Debug)]
-pub enum HeldPart {
+pub enum PinnedPart {
     /// Bytes in memory.
     Bytes(Vec<u8>),
     /// An entire file.
     File(PathBuf),
 }
 
-impl HeldFile {
+impl PinnedFile {
     /// Creates a held file from a file that will not be modified.
     pub fn new(path: &Path) -> Self {
-        HeldFile::joined(vec![HeldPart::File(path.to_path_buf())])
+        PinnedFile::joined(vec![PinnedPart::File(path.to_path_buf())])
     }
 
     /// Creates a held file from the concatenation of `parts`. None of them may be modified afterwards.
-    pub fn joined(parts: Vec<HeldPart>) -> Self {
-        HeldFile {
+    pub fn joined(parts: Vec<PinnedPart>) -> Self {
+        PinnedFile {
             parts: parts.into(),
-            is_held: Arc::new(AtomicBool::new(true)),
+            is_pinned: Arc::new(AtomicBool::new(true)),
             check: None,
         }
     }
@@ -102,18 +102,18 @@ impl HeldFile {
     }
 
     /// Returns the parts of the file, in order.
-    pub fn parts(&self) -> &[HeldPart] {
+    pub fn parts(&self) -> &[PinnedPart] {
         &self.parts
     }
 
     /// Revokes the file. The state machine calls this before it modifies the file.
     pub fn take_back(&self) {
-        self.is_held.store(false, Ordering::SeqCst);
+        self.is_pinned.store(false, Ordering::SeqCst);
     }
 
     /// Returns true if the file has not been revoked, so all data read from it so far is valid.
-    pub fn is_held(&self) -> bool {
-        self.is_held.load(Ordering::SeqCst)
+    pub fn is_pinned(&self) -> bool {
+        self.is_pinned.load(Ordering::SeqCst)
     }
 }
 
@@ -124,7 +124,7 @@ pub trait SharedFiles: Debug + Send + Sync {
     /// on all members.
     fn path(&self, name: &str) -> Option<PathBuf>;
 
-    /// Finds the parts of another member's [`HeldFile`] that also exist as local files. `begin` is a prefix of that
+    /// Finds the parts of another member's [`PinnedFile`] that also exist as local files. `begin` is a prefix of that
     /// file.
     fn parts_of(&self, begin: &[u8]) -> KnownParts;
 }
@@ -188,9 +188,9 @@ pub trait DiskMachine: Any + Send {
         disk: &mut dyn Disk,
         now: UnixTime,
         spare: &Path,
-    ) -> Result<HeldFile, DiskMachineError> {
+    ) -> Result<PinnedFile, DiskMachineError> {
         self.copy_to(disk, now, spare)?;
-        Ok(HeldFile::new(spare))
+        Ok(PinnedFile::new(spare))
     }
 
     /// Like [`hold`](DiskMachine::hold), but for a backup: the file stays valid until it is dropped, independently of
@@ -200,9 +200,9 @@ pub trait DiskMachine: Any + Send {
         disk: &mut dyn Disk,
         now: UnixTime,
         spare: &Path,
-    ) -> Result<HeldFile, DiskMachineError> {
+    ) -> Result<PinnedFile, DiskMachineError> {
         self.copy_to(disk, now, spare)?;
-        Ok(HeldFile::new(spare))
+        Ok(PinnedFile::new(spare))
     }
 
     /// Releases the file returned by [`hold`](DiskMachine::hold), which is no longer needed.

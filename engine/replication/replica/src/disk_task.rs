@@ -1,5 +1,5 @@
 use crate::{
-    Consistency, DiskApplied, DiskCommand, DiskMachine, DiskMachineError, HeldFile, RequestError,
+    Consistency, DiskApplied, DiskCommand, DiskMachine, DiskMachineError, PinnedFile, RequestError,
     RequestId, SnapshotFile, State, StateMachine, StoreError,
     driver::{Findings, after_read, propose, try_send},
     node_state::NodeState,
@@ -170,15 +170,15 @@ pub(crate) struct OnDisk {
     /// The state machine's last durably applied index, or 0 if there is no disk state machine.
     pub applied: Index,
     /// The file with all data up to that index, if the snapshot will be sent.
-    pub held: Option<HeldFile>,
+    pub pinned: Option<PinnedFile>,
 }
 
 impl OnDisk {
     /// Returns the empty part used to send a snapshot from a replica without a disk state machine.
-    pub fn held_without_machine() -> Self {
+    pub fn pinned_without_machine() -> Self {
         OnDisk {
             applied: 0,
-            held: Some(HeldFile::joined(Vec::new())),
+            pinned: Some(PinnedFile::joined(Vec::new())),
         }
     }
 }
@@ -232,9 +232,11 @@ impl<S: StateMachine> DiskTask<S> {
                 .execute(execution, move |disk| self.work(disk, work))
                 .await;
             self = task;
-            if let Some(why) = self.machine.damage() {
+            if let Some(reason) = self.machine.damage() {
                 self.starts_again.store(true, Ordering::Relaxed);
-                let _ = self.done.send(Done::Failed(DiskMachineError(why).into()));
+                let _ = self
+                    .done
+                    .send(Done::Failed(DiskMachineError(reason).into()));
                 return self.close().await;
             }
             let corruption = self.machine.corruption();
@@ -287,7 +289,7 @@ impl<S: StateMachine> DiskTask<S> {
                         let applied = self.machine.applied();
                         let on_disk = OnDisk {
                             applied,
-                            held: None,
+                            pinned: None,
                         };
                         let _ = self.done.send(Done::Covered(due, on_disk));
                     }
@@ -347,10 +349,10 @@ impl<S: StateMachine> DiskTask<S> {
         let now = self.host.unix_time();
         let spare = self.directory.join(COPY_NAME);
         remove_if_there(disk, &spare)?;
-        let held = self.machine.hold(disk, now, &spare)?;
+        let pinned = self.machine.hold(disk, now, &spare)?;
         Ok(OnDisk {
             applied: self.machine.applied(),
-            held: Some(held),
+            pinned: Some(pinned),
         })
     }
 

@@ -160,7 +160,7 @@ struct Driver<S> {
     /// The disk state machine's work queue and task.
     disk_task: Option<(mpsc::UnboundedSender<Work<S>>, TaskHandle)>,
     /// The full snapshot kept for followers, if it includes the disk state machine's data.
-    whole: Option<Arc<WholeSnapshot>>,
+    full_snapshot: Option<Arc<WholeSnapshot>>,
     files: FileWork<S>,
     standing: watch::Sender<Standing>,
     arrivals: mpsc::Receiver<Arrival>,
@@ -333,7 +333,7 @@ impl<S: StateMachine> Driver<S> {
         }
         self.propose(proposals);
         self.follow();
-        let unasked = self.replica.unasked_folders();
+        let unasked = self.replica.directory_ids_to_request();
         unasked
             .into_iter()
             .for_each(|peer| self.port.request_directory_id(peer));
@@ -367,8 +367,8 @@ impl<S: StateMachine> Driver<S> {
                 self.is_rejected = false;
                 self.replica.handle_met(peer);
             }
-            Input::Arrival(Arrival::Called(peer, folder)) if self.followed.is_none() => {
-                self.replica.handle_folder(peer, folder);
+            Input::Arrival(Arrival::Called(peer, directory)) if self.followed.is_none() => {
+                self.replica.handle_directory_id(peer, directory);
             }
             Input::Arrival(Arrival::Called(..)) => {}
             Input::Arrival(Arrival::Rejected(peer)) => {
@@ -392,9 +392,9 @@ impl<S: StateMachine> Driver<S> {
             Input::Stored(Done::Batch {
                 done,
                 commands,
-                took,
+                elapsed,
             }) => {
-                self.note_sync(commands, took);
+                self.note_sync(commands, elapsed);
                 for done in done {
                     self.handle_stored(now, done);
                 }
@@ -405,10 +405,10 @@ impl<S: StateMachine> Driver<S> {
             Input::Stored(Done::Beside(done)) => self.replica.handle_stored(now, done),
             Input::Stored(Done::OnDisk(done)) => self.replica.handle_disk_applied(now, done),
             Input::Stored(Done::Covered(due, on_disk)) => self.take_snapshot(due, on_disk),
-            Input::Stored(Done::Whole(whole)) => {
+            Input::Stored(Done::Whole(full_snapshot)) => {
                 self.replica
-                    .handle_whole_snapshot(now, whole.file().clone());
-                self.whole = Some(whole);
+                    .handle_whole_snapshot(now, full_snapshot.file().clone());
+                self.full_snapshot = Some(full_snapshot);
             }
             Input::Stored(Done::Sealed(file, machine)) => self.handle_sealed(now, file, machine),
             Input::Stored(Done::NotWhole) => self.replica.handle_no_whole_snapshot(),

@@ -19,7 +19,7 @@ use tokio::sync::watch;
 pub const EPOCHS_FILE: &str = "epochs";
 const MAX_FILE_BYTES: u64 = 1 << 20;
 /// The number of runs that a history retains. An epoch of an earlier run is no evidence.
-const KEPT_RUNS: usize = 64;
+const RETAINED_RUNS: usize = 64;
 /// A step that takes the counter beyond any that a lost copy of the directory has reached.
 const JUMP: u64 = 1 << 32;
 
@@ -50,7 +50,8 @@ impl History {
         self.current.counter += 1;
         self.current.run = run;
         self.runs.push((self.current.counter, run));
-        self.runs.drain(..self.runs.len().saturating_sub(KEPT_RUNS));
+        self.runs
+            .drain(..self.runs.len().saturating_sub(RETAINED_RUNS));
     }
 
     /// Returns whether `epoch` belongs to a part of this history that the directory no longer has.

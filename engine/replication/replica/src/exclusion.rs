@@ -7,16 +7,16 @@ use std::{io, path::Path};
 const FILE: &str = "refused";
 const MAX_BYTES: u64 = 64 << 10;
 
-/// Marks a replica's data as unusable. The replica does not start until [`go_on_alone`](crate::go_on_alone) clears the
+/// Marks a replica's data as unusable. The replica does not start until [`force_new_cluster`](crate::force_new_cluster) clears the
 /// marker.
 ///
 /// # Errors
 /// Returns an error if a disk operation fails.
-pub fn refuse(disk: &mut dyn Disk, directory: &Path, why: &str) -> io::Result<()> {
+pub fn mark_unusable(disk: &mut dyn Disk, directory: &Path, reason: &str) -> io::Result<()> {
     let file = disk.open(&directory.join(FILE), OpenMode::Create)?;
     let written = disk
         .set_len(file, 0)
-        .and_then(|()| write_all_at(disk, file, 0, why.as_bytes()))
+        .and_then(|()| write_all_at(disk, file, 0, reason.as_bytes()))
         .and_then(|()| disk.sync(file));
     disk.close(file);
     written?;
@@ -24,9 +24,9 @@ pub fn refuse(disk: &mut dyn Disk, directory: &Path, why: &str) -> io::Result<()
 }
 
 /// Returns the reason if the data is marked as unusable.
-pub(crate) fn refused(disk: &mut dyn Disk, directory: &Path) -> io::Result<Option<String>> {
+pub(crate) fn unusable_reason(disk: &mut dyn Disk, directory: &Path) -> io::Result<Option<String>> {
     match read_file(disk, &directory.join(FILE), MAX_BYTES) {
-        Ok(why) => Ok(Some(String::from_utf8_lossy(&why).into_owned())),
+        Ok(reason) => Ok(Some(String::from_utf8_lossy(&reason).into_owned())),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error),
     }

@@ -4,7 +4,7 @@
 use crate::{
     Cluster, Consistency, Extras, GroupCommand, GroupRecord, MemberRole, Reach, RecoveryId,
     Replica, ReplicaConfig, ReplicaHandle, RequestError, Settings, StartError, StateMachine, Store,
-    StoreError, StoreOptions, go_on_alone, hints::PeerHints, reach, stall::Writes,
+    StoreError, StoreOptions, force_new_cluster, hints::PeerHints, reach, stall::Writes,
     transport::PeerPort,
 };
 use holdfast_host::{Disk, OpenMode};
@@ -34,7 +34,7 @@ pub struct GroupConfig {
 }
 
 /// An additional group's identity and the resources that it shares with the first group.
-pub(crate) struct Beside {
+pub(crate) struct ExtraGroup {
     pub name: String,
     pub port: PeerPort,
     pub number: u64,
@@ -139,7 +139,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             has_begun: extras.has_begun || !record.founders.contains(&own),
             ..extras
         };
-        let beside = Beside {
+        let extra_group = ExtraGroup {
             name: config.name,
             port: self.port.clone(),
             number: record.number,
@@ -148,7 +148,14 @@ impl<S: StateMachine> ReplicaHandle<S> {
             hints: self.hints.clone(),
             writes: self.writes.clone(),
         };
-        ReplicaHandle::begin(self.host.clone(), replica, machine, extras, Some(beside)).await
+        ReplicaHandle::begin(
+            self.host.clone(),
+            replica,
+            machine,
+            extras,
+            Some(extra_group),
+        )
+        .await
     }
 
     /// Waits until the group exists in the cluster, and creates it if this node is the leader. Returns `None` if the
@@ -200,7 +207,7 @@ impl GroupRecord {
 /// Group names, each with the extent of the group's log.
 pub type GroupReaches = Vec<(String, Result<Reach, StoreError>)>;
 
-/// Returns the extent of the log of each group in `folder`, by name. The other arguments describe the first group. Each
+/// Returns the extent of the log of each group in `directory`, by name. The other arguments describe the first group. Each
 /// additional group must keep all its state in a disk state machine.
 pub fn reach_of_groups<S: StateMachine>(
     disk: &mut dyn Disk,
@@ -208,7 +215,7 @@ pub fn reach_of_groups<S: StateMachine>(
     options: StoreOptions,
     machine: S,
     initial_members: &[NodeId],
-    folder: &Path,
+    directory: &Path,
 ) -> Result<GroupReaches, StoreError> {
     let (mut store, mut recovered) = Store::open(disk, first, options.clone(), machine)?;
     store.close(disk, recovered.hard_state.commit)?;
@@ -223,7 +230,7 @@ pub fn reach_of_groups<S: StateMachine>(
     for entry in &recovered.entries {
         recovered.state.apply(entry);
     }
-    let there = disk.list(folder).unwrap_or_default();
+    let existing = disk.list(directory).unwrap_or_default();
     let groups = recovered
         .state
         .members()
@@ -234,8 +241,8 @@ pub fn reach_of_groups<S: StateMachine>(
                 group: record.identity(options.group),
                 ..options.clone()
             };
-            let reach = match there.contains(name) {
-                true => reach(disk, &folder.join(name), options, (), &record.founders),
+            let reach = match existing.contains(name) {
+                true => reach(disk, &directory.join(name), options, (), &record.founders),
                 false => Err(StoreError::Inconsistent(
                     "this node has no data for this group".to_owned(),
                 )),
@@ -258,8 +265,8 @@ fn recover_too<S: StateMachine>(
     disk.create_dir(directory)?;
     let names = disk.list(directory)?;
     let known = names.iter().find(|name| name.starts_with(RECOVERY));
-    let wanted = format!("{RECOVERY}{:016x}", recovery.0);
-    if known == Some(&wanted) {
+    let expected = format!("{RECOVERY}{:016x}", recovery.0);
+    if known == Some(&expected) {
         return Ok(());
     }
     if known.is_some() {
@@ -271,10 +278,10 @@ fn recover_too<S: StateMachine>(
             initial_members,
         )?;
         if data.last_index > 0 {
-            go_on_alone(disk, directory, options, machine, initial_members, true)?;
+            force_new_cluster(disk, directory, options, machine, initial_members, true)?;
         }
     }
-    let file = disk.open(&directory.join(&wanted), OpenMode::Create)?;
+    let file = disk.open(&directory.join(&expected), OpenMode::Create)?;
     disk.close(file);
     disk.sync_dir(directory)?;
     for old in names.iter().filter(|name| name.starts_with(RECOVERY)) {

@@ -57,29 +57,31 @@ pub use backup::{Captured, PendingCapture, Restored};
 pub use clock::{ClusterClock, MAX_CLOCK_OFFSET};
 pub use compat::*;
 pub use disk_machine::{
-    DiskApplied, DiskCommand, DiskMachine, DiskMachineError, HeldFile, HeldPart, KnownParts,
+    DiskApplied, DiskCommand, DiskMachine, DiskMachineError, KnownParts, PinnedFile, PinnedPart,
     SharedFiles,
 };
 pub use disk_task::{DiskAccess, DiskHandle, Standing};
 pub use driver::{Cluster, ReplicaHandle};
 pub use envelope::{ENVELOPE_BYTES, Envelope, RequestId, Session, Target};
 pub use epochs::EPOCHS_FILE;
-pub use exclusion::refuse;
+pub use exclusion::mark_unusable;
 pub use groups::{GroupConfig, GroupReaches, reach_of_groups};
 pub use marks::Mark;
 pub use members::{GroupCommand, GroupRecord, Members, MembershipError};
 pub use message::Message;
 pub use mutant::Mutant;
 pub use observer::Observer;
-pub use recovery::{Reach, RecoveryId, go_on_alone, left_behind, reach, recover_with_commands};
+pub use recovery::{
+    Reach, RecoveryId, force_new_cluster, left_behind, reach, recover_with_commands,
+};
 pub use segment_files::SegmentFiles;
 pub use segment_machine::SegmentMachine;
-pub use sessions::{MAX_KEPT_OUTCOME, MAX_SESSION_BYTES, MAX_SESSIONS, Sessions, Verdict};
+pub use sessions::{MAX_CACHED_OUTCOME, MAX_SESSION_BYTES, MAX_SESSIONS, Sessions, Verdict};
 pub use settings::{Consistency, Rejection, Settings};
 pub use snapshot::{MAX_SNAPSHOT_BYTES, SnapshotFile};
 pub use start::{Extras, ReplicaConfig, SameClusterCheck, StartError};
 pub use state::{Applied, Outcome, State};
-pub use state_files::{ReadError, SnapshotSource, StateFiles, state_folder};
+pub use state_files::{ReadError, SnapshotSource, StateFiles, state_directory};
 pub use state_machine::{Command, CorruptSnapshot, FIRST_MACHINE, StateMachine};
 pub use status::{MemberRole, MemberStatus, RequestError, Status, StorageStatus};
 pub use store::{

@@ -126,7 +126,7 @@ pub struct Members {
     groups: BTreeMap<String, GroupRecord>,
     /// The known data directory ids of the members.
     #[serde(skip)]
-    folders: BTreeMap<NodeId, u64>,
+    directories: BTreeMap<NodeId, u64>,
     /// The index of the last entry that changed the actual or desired membership, or the groups.
     #[serde(skip)]
     changed: Index,
@@ -160,7 +160,7 @@ impl Members {
     }
 
     /// Discards the desired membership, because this node is recovered as the only member.
-    pub(crate) fn go_on_alone(&mut self) {
+    pub(crate) fn reset_to_sole_member(&mut self) {
         self.specs.clear();
         self.is_able = true;
     }
@@ -178,8 +178,8 @@ impl Members {
 
     /// Returns the known data directory ids of the members. Any other directory with the same node id has been
     /// replaced.
-    pub fn folders(&self) -> &BTreeMap<NodeId, u64> {
-        &self.folders
+    pub fn directory_ids(&self) -> &BTreeMap<NodeId, u64> {
+        &self.directories
     }
 
     /// Returns the index of the last entry that changed this state.
@@ -199,7 +199,7 @@ impl Members {
     }
 
     pub(crate) fn encode(&self, out: Vec<u8>) -> postcard::Result<Vec<u8>> {
-        let known = (self.data_id, &self.groups, &self.folders);
+        let known = (self.data_id, &self.groups, &self.directories);
         let later = (known, self.changed, self.followed);
         match later {
             _ if *self == Members::default() => Ok(out),
@@ -215,7 +215,7 @@ impl Members {
         let (mut members, rest) = postcard::take_from_bytes::<Members>(bytes)?;
         if !rest.is_empty() {
             let (known, changed, followed) = postcard::from_bytes(rest)?;
-            (members.data_id, members.groups, members.folders) = known;
+            (members.data_id, members.groups, members.directories) = known;
             (members.changed, members.followed) = (changed, followed);
         }
         Ok(members)
@@ -262,10 +262,13 @@ impl Members {
                 }
                 return Ok(());
             }
-            GroupCommand::Know { node, folder } => {
-                match folder {
-                    0 => self.folders.remove(&node),
-                    folder => self.folders.insert(node, folder),
+            GroupCommand::Know {
+                node,
+                folder: directory,
+            } => {
+                match directory {
+                    0 => self.directories.remove(&node),
+                    directory => self.directories.insert(node, directory),
                 };
                 return Ok(());
             }
@@ -458,7 +461,7 @@ impl Members {
             let is_over = spec.is_leaving || replaced.contains(node);
             !is_over || members.contains(node)
         });
-        self.folders.retain(|node, _| members.contains(node));
+        self.directories.retain(|node, _| members.contains(node));
         for spec in self.specs.values_mut() {
             spec.replaces = spec.replaces.filter(|old| members.contains(old));
         }
@@ -533,7 +536,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_follows_the_newest_members_that_it_was_told() {
+    fn a_group_follows_the_newest_members_that_it_received() {
         let (mut members, group) = (Members::default(), three());
         let mut follow = |since, nodes: &[NodeId]| {
             let address = |node: &NodeId| (*node, format!("node-{node}:7481"));
@@ -581,8 +584,8 @@ mod tests {
         members.change_at(9);
         let known = GroupCommand::Know { node: 2, folder: 5 };
         assert_eq!(members.apply(known, &group, 9), Ok(()));
-        assert_eq!(members.folders()[&2], 5);
-        members.go_on_alone();
+        assert_eq!(members.directory_ids()[&2], 5);
+        members.reset_to_sole_member();
         for members in [members, able(), Members::default()] {
             let bytes = members.encode(Vec::new()).expect("members encode");
             assert_eq!(Members::decode(&bytes), Ok(members));
@@ -600,11 +603,11 @@ mod tests {
         members
             .apply(replace(3, 4), &group, 1)
             .expect("it may come");
-        let asked = members.clone();
+        let before = members.clone();
         members
             .apply(replace(3, 4), &group, 1)
             .expect("it is coming");
-        assert_eq!(members, asked);
+        assert_eq!(members, before);
         let step = members.next_step(&group, 1, |_| false);
         assert_eq!(step, Some(Step::Change(vec![Change::Learner(4)])));
         group = group.simple(&[Change::Learner(4)]).expect("a change");
@@ -640,7 +643,7 @@ mod tests {
     }
 
     #[test]
-    fn two_nodes_may_take_the_place_of_one() {
+    fn two_nodes_may_replace_one() {
         let (mut members, group) = (able(), three());
         members
             .apply(replace(3, 4), &group, 1)
@@ -678,7 +681,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_is_refused() {
+    fn what_cannot_be_is_rejected() {
         let group = three();
         let add = |node, address: &str| GroupCommand::Add {
             node,

@@ -29,7 +29,7 @@ impl RecoveryId {
 
     /// Interprets `id`, which was derived from another group's identity, as a recovery id of this data. Returns `None`
     /// if its recovery count is implausibly high, which means that the other group belongs to a different cluster.
-    pub(crate) fn beside(self, id: u64) -> Option<RecoveryId> {
+    pub(crate) fn interpret(self, id: u64) -> Option<RecoveryId> {
         let max = (self.0 >> 48) + 8;
         (id == 0 || (1..=max).contains(&(id >> 48))).then_some(RecoveryId(id))
     }
@@ -51,7 +51,7 @@ pub fn left_behind(others: &[NodeId]) -> String {
 }
 
 /// The context of a recovery entry, which cancels all requested membership changes.
-pub(crate) const ALONE: &[u8] = b"alone";
+pub(crate) const SOLE_MEMBER: &[u8] = b"alone";
 
 /// The extent of a replica's log, and its last known members.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -98,7 +98,7 @@ fn reach_of<S>(recovered: &Recovered<S>, initial_members: &[NodeId]) -> Reach {
     };
     // A recovery has a term of its own.
     let is_recovery =
-        |entry: &&Entry| GroupChange::of(entry).is_some_and(|change| change.context == ALONE);
+        |entry: &&Entry| GroupChange::of(entry).is_some_and(|change| change.context == SOLE_MEMBER);
     let recoveries = recovered.entries.iter().filter(is_recovery);
     let recovery_terms = Vec::from_iter(recoveries.map(|entry| entry.term));
     let is_written = |entry: &&Entry| !recovery_terms.contains(&entry.term);
@@ -118,7 +118,7 @@ fn reach_of<S>(recovered: &Recovered<S>, initial_members: &[NodeId]) -> Reach {
 /// # Errors
 /// Returns an error, without changing anything, if there is no usable data, or if the replica was removed and
 /// `may_be_removed` is false.
-pub fn go_on_alone<S: StateMachine>(
+pub fn force_new_cluster<S: StateMachine>(
     disk: &mut dyn Disk,
     directory: &Path,
     options: StoreOptions,
@@ -141,7 +141,7 @@ pub fn go_on_alone<S: StateMachine>(
 /// Returns the commands that follow a recovery, given the state machine at the end of the log.
 type RecoveryCommands<S> = fn(&S) -> Vec<Bytes>;
 
-/// Like [`go_on_alone`], and commits `commands` before any client's. Returns the index of the last one.
+/// Like [`force_new_cluster`], and commits `commands` before any client's. Returns the index of the last one.
 #[doc(hidden)]
 pub fn recover_with_commands<S: StateMachine>(
     disk: &mut dyn Disk,
@@ -184,7 +184,7 @@ pub fn recover_with_commands<S: StateMachine>(
             voters: vec![own],
             ..Configuration::default()
         },
-        context: Bytes::from_static(ALONE),
+        context: Bytes::from_static(SOLE_MEMBER),
     };
     let mut payloads = vec![change.encode()];
     if let Some(commands) = commands {
@@ -258,9 +258,9 @@ mod tests {
         assert!(none.is_before(first) && !first.is_before(none));
         assert!(first != other && !first.is_before(other) && !other.is_before(first));
         assert!(first.is_before(other.next(0)));
-        assert_eq!(first.beside(0), Some(none));
-        assert_eq!(first.beside(other.0), Some(other));
-        assert_eq!(first.beside(u64::MAX), None);
-        assert_eq!(first.beside(7), None);
+        assert_eq!(first.interpret(0), Some(none));
+        assert_eq!(first.interpret(other.0), Some(other));
+        assert_eq!(first.interpret(u64::MAX), None);
+        assert_eq!(first.interpret(7), None);
     }
 }

@@ -2,9 +2,11 @@
 //!
 //! A held file consists of the manifest length (8 bytes), the manifest, and the segment files.
 
-use crate::{DiskMachineError, HeldFile, HeldPart, KnownParts, SharedFiles};
+use crate::{DiskMachineError, KnownParts, PinnedFile, PinnedPart, SharedFiles};
 use holdfast_host::{Disk, FileId, OpenMode, read_exact_at, write_all_at};
-use holdfast_segments::{Manifest, Segment, Segments, SegmentsError, Version, note_damage, verify};
+use holdfast_segments::{
+    Manifest, Segment, Segments, SegmentsError, Version, mark_corrupt, verify,
+};
 use std::{
     path::{Path, PathBuf},
     sync::{Arc, OnceLock},
@@ -34,29 +36,29 @@ impl SegmentFiles {
         let message = format!("{}: {error}", self.owner);
         if let SegmentsError::Damaged { file, .. } = error
             && self.mends
-            && note_damage(disk, &self.directory, file).unwrap_or(false)
+            && mark_corrupt(disk, &self.directory, file).unwrap_or(false)
         {
-            let why = format!(
+            let reason = format!(
                 "{message}. The file will be fetched from another member at the next start"
             );
-            let _ = self.damage.set(why);
+            let _ = self.damage.set(reason);
         }
         DiskMachineError(message)
     }
 
     /// Returns a held file with all data of a version. The state machine must keep the version until the file is
     /// released.
-    pub fn hold(&self, version: &Manifest) -> HeldFile {
+    pub fn hold(&self, version: &Manifest) -> PinnedFile {
         let manifest = version.encode(self.identity);
         let mut parts = vec![
-            HeldPart::Bytes((manifest.len() as u64).to_le_bytes().to_vec()),
-            HeldPart::Bytes(manifest),
+            PinnedPart::Bytes((manifest.len() as u64).to_le_bytes().to_vec()),
+            PinnedPart::Bytes(manifest),
         ];
         let (segments, files) = (version.segments.clone(), self.clone());
         let path = |segment: &Segment| self.directory.join(segment.file_name());
-        parts.extend(segments.iter().map(path).map(HeldPart::File));
+        parts.extend(segments.iter().map(path).map(PinnedPart::File));
         // Verify the files first, because the receiving member would accept corrupt ones as valid.
-        HeldFile::joined(parts).checked(move |disk| {
+        PinnedFile::joined(parts).checked(move |disk| {
             let mut all = segments.iter();
             let checked = all.try_for_each(|segment| verify(disk, &files.directory, *segment));
             checked.map_err(|error| files.fail(disk, &error)).is_ok()
@@ -64,11 +66,11 @@ impl SegmentFiles {
     }
 
     /// Returns a held file that keeps its version alive until it is dropped.
-    pub fn pin(&self, version: Version) -> HeldFile {
-        let held = self.hold(&version);
-        HeldFile::joined(held.parts().to_vec()).checked(move |disk| {
-            let _kept = &version;
-            held.is_whole(disk)
+    pub fn pin(&self, version: Version) -> PinnedFile {
+        let pinned = self.hold(&version);
+        PinnedFile::joined(pinned.parts().to_vec()).checked(move |disk| {
+            let _guard = &version;
+            pinned.is_whole(disk)
         })
     }
 
@@ -117,9 +119,9 @@ fn read_manifest(
     file: FileId,
     identity: u64,
 ) -> Result<(Manifest, u64), SegmentsError> {
-    let corrupt = |why| SegmentsError::Damaged {
+    let corrupt = |reason| SegmentsError::Damaged {
         file: "received from another replica".into(),
-        why,
+        why: reason,
     };
     let mut length = [0; 8];
     read_exact_at(disk, file, 0, &mut length)?;

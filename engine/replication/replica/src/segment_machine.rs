@@ -1,6 +1,6 @@
 //! The common implementation of disk state machines built on immutable segments.
 
-use crate::{DiskCommand, DiskMachine, DiskMachineError, HeldFile, SegmentFiles, SharedFiles};
+use crate::{DiskCommand, DiskMachine, DiskMachineError, PinnedFile, SegmentFiles, SharedFiles};
 use bytes::Bytes;
 use holdfast_host::{Disk, UnixTime};
 use holdfast_raft::Index;
@@ -67,11 +67,11 @@ impl<M: SegmentMachine> DiskMachine for M {
         disk: &mut dyn Disk,
         _: UnixTime,
         _: &Path,
-    ) -> Result<HeldFile, DiskMachineError> {
+    ) -> Result<PinnedFile, DiskMachineError> {
         self.save(disk)?;
         let files = self.files().clone();
-        let (segments, held) = self.segments();
-        Ok(files.hold(held.insert(segments.current())))
+        let (segments, pinned) = self.segments();
+        Ok(files.hold(pinned.insert(segments.current())))
     }
 
     fn pin(
@@ -79,15 +79,15 @@ impl<M: SegmentMachine> DiskMachine for M {
         disk: &mut dyn Disk,
         _: UnixTime,
         _: &Path,
-    ) -> Result<HeldFile, DiskMachineError> {
+    ) -> Result<PinnedFile, DiskMachineError> {
         self.save(disk)?;
         let version = self.segments().0.current();
         Ok(self.files().pin(version))
     }
 
     fn release(&mut self, disk: &mut dyn Disk, _: UnixTime) -> Result<(), DiskMachineError> {
-        let (segments, held) = self.segments();
-        *held = None;
+        let (segments, pinned) = self.segments();
+        *pinned = None;
         segments.let_go(disk);
         Ok(())
     }

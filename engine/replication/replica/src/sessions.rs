@@ -12,7 +12,7 @@ pub const MAX_SESSION_BYTES: u64 = 64 << 20;
 
 /// Maximum size of an outcome that is cached for retries. A command with a larger outcome is still applied only once,
 /// but a retry gets [`Verdict::OutcomeNotKept`].
-pub const MAX_KEPT_OUTCOME: usize = 16 * 1024;
+pub const MAX_CACHED_OUTCOME: usize = 16 * 1024;
 
 /// Approximate size of a session in bytes, excluding its outcome.
 const SESSION_BYTES: u64 = 128;
@@ -72,7 +72,7 @@ pub enum Verdict {
 
 impl Sessions {
     /// Checks the command at log index `index` before it is applied.
-    pub fn judge(&self, session: Session, command: &[u8], index: u64) -> Verdict {
+    pub fn check(&self, session: Session, command: &[u8], index: u64) -> Verdict {
         let Some(known) = self.clients.get(&session.client) else {
             let may_begin = session.sequence == 1 && self.opens_after_forgotten(session, index);
             return match may_begin {
@@ -107,12 +107,12 @@ impl Sessions {
 
     /// Records the outcome of the command at log index `index`.
     pub fn record(&mut self, session: Session, command: &[u8], index: u64, outcome: &Bytes) {
-        let kept = (outcome.len() <= MAX_KEPT_OUTCOME).then(|| outcome.clone());
+        let cached = (outcome.len() <= MAX_CACHED_OUTCOME).then(|| outcome.clone());
         let remembered = Remembered {
             sequence: session.sequence,
             used_at: index,
             command: Fingerprint::of(command),
-            outcome: kept,
+            outcome: cached,
         };
         self.bytes += remembered.bytes();
         if let Some(previous) = self.clients.insert(session.client, remembered) {
@@ -182,21 +182,21 @@ mod tests {
     #[test]
     fn a_retry_gets_the_first_outcome() {
         let mut sessions = Sessions::default();
-        assert_eq!(sessions.judge(session(1, 1), b"a", 10), Verdict::New);
+        assert_eq!(sessions.check(session(1, 1), b"a", 10), Verdict::New);
         sessions.record(session(1, 1), b"a", 10, &Bytes::from_static(b"first"));
         assert_eq!(
-            sessions.judge(session(1, 1), b"a", 11),
+            sessions.check(session(1, 1), b"a", 11),
             Verdict::Duplicate(Bytes::from_static(b"first"))
         );
-        assert_eq!(sessions.judge(session(1, 2), b"a", 11), Verdict::New);
-        let large = Bytes::from(vec![0; MAX_KEPT_OUTCOME + 1]);
+        assert_eq!(sessions.check(session(1, 2), b"a", 11), Verdict::New);
+        let large = Bytes::from(vec![0; MAX_CACHED_OUTCOME + 1]);
         sessions.record(session(1, 2), b"a", 11, &large);
         assert_eq!(
-            sessions.judge(session(1, 2), b"a", 12),
+            sessions.check(session(1, 2), b"a", 12),
             Verdict::OutcomeNotKept
         );
-        assert_eq!(sessions.judge(session(1, 1), b"a", 12), Verdict::Stale);
-        assert_eq!(sessions.judge(session(2, 5), b"a", 12), Verdict::Unknown);
+        assert_eq!(sessions.check(session(1, 1), b"a", 12), Verdict::Stale);
+        assert_eq!(sessions.check(session(2, 5), b"a", 12), Verdict::Unknown);
     }
 
     #[test]
@@ -204,10 +204,10 @@ mod tests {
         let mut sessions = Sessions::default();
         sessions.record(session(1, 1), b"put a", 10, &Bytes::new());
         for other in [&b"put b"[..], b"put", b""] {
-            assert_eq!(sessions.judge(session(1, 1), other, 11), Verdict::Reused);
+            assert_eq!(sessions.check(session(1, 1), other, 11), Verdict::Reused);
         }
         assert_eq!(
-            sessions.judge(session(1, 1), b"put a", 11),
+            sessions.check(session(1, 1), b"put a", 11),
             Verdict::Duplicate(Bytes::new())
         );
     }
@@ -221,11 +221,11 @@ mod tests {
         sessions.record(session(0, 2), b"a", 1_000_000, &Bytes::new());
         // Before anything was forgotten, a name without a place may begin.
         let random = session(u128::MAX, 1);
-        assert_eq!(sessions.judge(random, b"a", 1_000_001), Verdict::New);
+        assert_eq!(sessions.check(random, b"a", 1_000_001), Verdict::New);
         sessions.record(random, b"a", 1_000_001, &Bytes::new());
         assert_eq!(sessions.len(), MAX_SESSIONS);
         assert_eq!(
-            sessions.judge(session(0, 2), b"a", 1_000_002),
+            sessions.check(session(0, 2), b"a", 1_000_002),
             Verdict::Duplicate(Bytes::new())
         );
     }
@@ -238,14 +238,14 @@ mod tests {
             sessions.record(session(client, 1), b"a", client as u64 + 1, &Bytes::new());
         }
         let now = 1_000_000;
-        assert_eq!(sessions.judge(session(1, 1), b"a", now), Verdict::Unknown);
+        assert_eq!(sessions.check(session(1, 1), b"a", now), Verdict::Unknown);
         // So may any session have been that opens before index 2, or says nothing of the log.
         for opens_at in [0, 1, now, u64::MAX] {
-            let verdict = sessions.judge(opening(opens_at, u64::MAX), b"a", now);
+            let verdict = sessions.check(opening(opens_at, u64::MAX), b"a", now);
             assert_eq!(verdict, Verdict::Unknown, "opens at {opens_at}");
         }
         for opens_at in [2, 3, now - 1] {
-            let verdict = sessions.judge(opening(opens_at, u64::MAX), b"a", now);
+            let verdict = sessions.check(opening(opens_at, u64::MAX), b"a", now);
             assert_eq!(verdict, Verdict::New, "opens at {opens_at}");
         }
     }
@@ -253,8 +253,8 @@ mod tests {
     #[test]
     fn outcomes_are_bounded_together() {
         let mut sessions = Sessions::default();
-        let outcome = Bytes::from(vec![7; MAX_KEPT_OUTCOME]);
-        let fit = MAX_SESSION_BYTES / (MAX_KEPT_OUTCOME as u64 + SESSION_BYTES);
+        let outcome = Bytes::from(vec![7; MAX_CACHED_OUTCOME]);
+        let fit = MAX_SESSION_BYTES / (MAX_CACHED_OUTCOME as u64 + SESSION_BYTES);
         for client in 0..fit * 2 {
             sessions.record(session(client.into(), 1), b"a", client * 2 + 1, &outcome);
             sessions.record(session(client.into(), 1), b"a", client * 2 + 2, &outcome);

@@ -23,22 +23,22 @@
 //! checksum failure means that it was corrupted later. A received disk state machine file is renamed to
 //! `machine-<index>-<term>` before its snapshot gets its final name.
 
+mod full;
 mod head;
 mod incoming;
+mod local_parts;
 mod machine_file;
-mod made;
-mod own;
-mod whole;
+mod serialized;
 
+pub use full::WholeSnapshot;
 use head::Head;
 pub use incoming::Incoming;
 pub use machine_file::{file_checksum, publish_machine_file, verify_machine_file};
-pub use whole::WholeSnapshot;
 
 use crate::{
     CorruptSnapshot, Mutant, ReadError, SnapshotSource, StateMachine, StoreError,
     state::State,
-    state_files::{STATE_DIRECTORY, read_error, state_folder},
+    state_files::{STATE_DIRECTORY, read_error, state_directory},
 };
 use holdfast_host::{Disk, FileId, OpenMode, contained, read_exact_at, write_all_at};
 use holdfast_raft::{Index, SnapshotMeta};
@@ -126,7 +126,7 @@ pub fn write<S: StateMachine>(
     mutant: Option<Mutant>,
 ) -> Result<SnapshotFile, StoreError> {
     let write_files = |files: &dyn crate::StateFiles| {
-        contained(|| files.write_files(disk, &state_folder(directory)))
+        contained(|| files.write_files(disk, &state_directory(directory)))
             .unwrap_or_else(|panic| Err(read_error(files, panic)))
     };
     let in_files = state.files().map(write_files).transpose()?;
@@ -275,7 +275,7 @@ fn publish(
 
 /// Removes files left in `directory` by interrupted writes. A partially received snapshot is kept, so that [`Incoming`]
 /// can resume it. Returns true if the state machine has a subdirectory there.
-pub fn tidy(disk: &mut dyn Disk, directory: &Path) -> io::Result<bool> {
+pub fn remove_leftovers(disk: &mut dyn Disk, directory: &Path) -> io::Result<bool> {
     let names = disk.list(directory)?;
     for name in names.iter().filter(|name| name.ends_with(".tmp")) {
         disk.remove(&directory.join(name))?;
@@ -295,10 +295,10 @@ pub fn list_names(disk: &mut dyn Disk, directory: &Path) -> io::Result<Vec<(u64,
 /// Removes all snapshots older than `index`, including partially received ones.
 pub fn remove_before(disk: &mut dyn Disk, directory: &Path, index: u64) -> io::Result<()> {
     for name in disk.list(directory)? {
-        let whole = name.strip_suffix(".part").and_then(|n| n.get(..NAME_BYTES));
+        let base_name = name.strip_suffix(".part").and_then(|n| n.get(..NAME_BYTES));
         let is_old = |name: &str| parse_name(name).is_some_and(|(i, _)| i < index);
-        let whole = whole.or(name.strip_suffix(machine_file::CHECKSUM_SUFFIX));
-        if is_old(whole.unwrap_or(&name)) {
+        let base_name = base_name.or(name.strip_suffix(machine_file::CHECKSUM_SUFFIX));
+        if is_old(base_name.unwrap_or(&name)) {
             disk.remove(&directory.join(&name))?;
         }
     }
@@ -344,8 +344,8 @@ pub fn verify_file(
 }
 
 impl ReadError {
-    fn corrupt(what: impl Into<String>) -> Self {
-        ReadError::Corrupt(CorruptSnapshot(what.into()))
+    fn corrupt(reason: impl Into<String>) -> Self {
+        ReadError::Corrupt(CorruptSnapshot(reason.into()))
     }
 
     fn of(self, name: &str) -> StoreError {
@@ -381,7 +381,7 @@ fn read_state<S: StateMachine>(
     body: Range<u64>,
 ) -> Result<State<S>, ReadError> {
     let mut source = Source::new(disk, file, body);
-    let state = State::read_with_files(template, &mut source, &state_folder(directory));
+    let state = State::read_with_files(template, &mut source, &state_directory(directory));
     source.failed.map_or(state, |error| Err(error.into()))
 }
 

@@ -1,8 +1,8 @@
 use crate::{
     Command, CorruptSnapshot, DiskCommand, Envelope, Members, MembershipError, Mutant, ReadError,
     RequestId, Restored, SnapshotSource, StateFiles, StateMachine, Target,
-    recovery::ALONE,
-    sessions::{MAX_KEPT_OUTCOME, Sessions, Verdict},
+    recovery::SOLE_MEMBER,
+    sessions::{MAX_CACHED_OUTCOME, Sessions, Verdict},
 };
 use bytes::Bytes;
 use holdfast_host::contained;
@@ -161,7 +161,7 @@ impl<S: StateMachine> State<S> {
 
     /// Creates the state of a group that has `node` as its only member, from restored data. It has no sessions.
     pub(crate) fn restored(restored: Restored<S>, node: NodeId) -> Self {
-        let alone = Membership {
+        let sole_member = Membership {
             voters: vec![node],
             learners: Vec::new(),
         };
@@ -170,7 +170,7 @@ impl<S: StateMachine> State<S> {
             applied: restored.index,
             applied_term: restored.term,
             last_time: restored.time,
-            ..State::of_group(restored.machine, &alone)
+            ..State::of_group(restored.machine, &sole_member)
         }
     }
 
@@ -280,8 +280,8 @@ impl<S: StateMachine> State<S> {
         }
         if let Some(change) = GroupChange::of(entry) {
             self.group = Arc::new(change.configuration);
-            if change.context[..] == *ALONE {
-                self.members.go_on_alone();
+            if change.context[..] == *SOLE_MEMBER {
+                self.members.reset_to_sole_member();
             }
             self.members.note(&self.group);
             self.members.change_at(entry.index);
@@ -321,7 +321,7 @@ impl<S: StateMachine> State<S> {
             }
         };
         let verdict = session.map_or(Verdict::New, |session| {
-            self.sessions.judge(session, &envelope.payload, entry.index)
+            self.sessions.check(session, &envelope.payload, entry.index)
         });
         let outcome = match verdict {
             Verdict::New => {
@@ -334,7 +334,7 @@ impl<S: StateMachine> State<S> {
                     return Applied::Nothing;
                 };
                 let is_forgotten = planted!(self.mutant, LargeOutcomeForgotten)
-                    && outcome.len() > MAX_KEPT_OUTCOME;
+                    && outcome.len() > MAX_CACHED_OUTCOME;
                 if let Some(session) = session.filter(|_| !is_forgotten) {
                     self.sessions
                         .record(session, &envelope.payload, entry.index, &outcome);

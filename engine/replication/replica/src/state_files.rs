@@ -17,7 +17,7 @@ use std::{
 pub(crate) const STATE_DIRECTORY: &str = "state";
 
 /// Returns the directory for a state machine's files. The state machine creates it on demand.
-pub fn state_folder(replica: &Path) -> PathBuf {
+pub fn state_directory(replica: &Path) -> PathBuf {
     replica.join(STATE_DIRECTORY)
 }
 
@@ -35,7 +35,7 @@ pub trait StateFiles {
     fn seal(&mut self, index: Index);
 
     /// Writes the sealed changes to durable files. Returns the bytes that represent the state in the local snapshot.
-    fn write_files(&self, disk: &mut dyn Disk, folder: &Path) -> io::Result<Vec<u8>>;
+    fn write_files(&self, disk: &mut dyn Disk, directory: &Path) -> io::Result<Vec<u8>>;
 
     /// Switches to the files written by clones of this state, which replace sealed changes and older files.
     fn refresh(&mut self);
@@ -58,14 +58,14 @@ pub trait StateFiles {
     }
 
     /// Removes all files that this state does not reference. Called on the state that a replica recovered at startup.
-    fn clear_up(&self, disk: &mut dyn Disk, folder: &Path) -> io::Result<()>;
+    fn clear_up(&self, disk: &mut dyn Disk, directory: &Path) -> io::Result<()>;
 
     /// Performs one step of merging and removing files. Called on the state of the durable snapshot at `index`, whose
     /// files are kept. Returns false if there is nothing to do, or if `stop` was set in the meantime.
     fn tidy(
         &mut self,
         disk: &mut dyn Disk,
-        folder: &Path,
+        directory: &Path,
         index: Index,
         stop: &AtomicBool,
     ) -> io::Result<bool>;

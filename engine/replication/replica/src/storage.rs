@@ -55,7 +55,7 @@ pub(crate) enum Done<S> {
     Batch {
         done: Vec<StoreDone<S>>,
         commands: u64,
-        took: Duration,
+        elapsed: Duration,
     },
     /// Evicted entries, or none if they cannot be read.
     Read(LogRead, Vec<Entry>),
@@ -108,7 +108,7 @@ impl<S: StateMachine> Storage<S> {
                 Ok(done) => Done::Batch {
                     done,
                     commands: count,
-                    took: match is_reading {
+                    elapsed: match is_reading {
                         true => Duration::ZERO,
                         false => self.host.now().since(started),
                     },

@@ -73,7 +73,7 @@ pub enum StoreError {
     /// The files are individually valid but inconsistent with each other.
     #[error("{0}")]
     Inconsistent(String),
-    /// The cluster has continued without this data. It is [marked](crate::refuse) as unusable, and the replica does not
+    /// The cluster has continued without this data. It is [marked](crate::mark_unusable) as unusable, and the replica does not
     /// start with it.
     #[error("{0}")]
     Refused(String),
@@ -586,8 +586,8 @@ pub fn check_files(
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
         listed => listed?,
     };
-    if let Some(why) = exclusion::refused(disk, directory)? {
-        return Err(StoreError::Refused(why));
+    if let Some(reason) = exclusion::unusable_reason(disk, directory)? {
+        return Err(StoreError::Refused(reason));
     }
     check_vote_not_lost(disk, directory)?;
     let hard_state = directory.join("hard-state");
@@ -666,7 +666,7 @@ fn newest_snapshot<S: StateMachine>(
     options: &StoreOptions,
     template: &S,
 ) -> Result<(Option<SnapshotFile>, State<S>), StoreError> {
-    let has_state_directory = snapshot::tidy(disk, directory)?;
+    let has_state_directory = snapshot::remove_leftovers(disk, directory)?;
     let (file, state) = match snapshot::list_names(disk, directory)?.pop() {
         None => (None, State::new(template.clone())),
         // Do not fall back to an older snapshot: the log may have been compacted up to the latest one.
@@ -682,7 +682,7 @@ fn newest_snapshot<S: StateMachine>(
     {
         // The snapshot may have been renamed just before a crash, without a directory sync.
         disk.sync_dir(directory)?;
-        files.clear_up(disk, &crate::state_folder(directory))?;
+        files.clear_up(disk, &crate::state_directory(directory))?;
     }
     Ok((file, state))
 }

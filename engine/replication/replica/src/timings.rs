@@ -20,12 +20,12 @@ pub struct Latencies {
 
 impl Latencies {
     /// Records a duration.
-    pub fn observe(&self, took: Duration) {
-        let seconds = took.as_secs_f64();
+    pub fn observe(&self, elapsed: Duration) {
+        let seconds = elapsed.as_secs_f64();
         let bucket = LATENCY_BOUNDS.partition_point(|bound| *bound < seconds);
         self.buckets[bucket].fetch_add(1, Ordering::Relaxed);
         self.sum_nanos
-            .fetch_add(took.as_nanos() as u64, Ordering::Relaxed);
+            .fetch_add(elapsed.as_nanos() as u64, Ordering::Relaxed);
     }
 
     /// Returns each bucket's upper bound in seconds and its cumulative count. The last bound is infinite.

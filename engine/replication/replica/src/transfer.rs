@@ -158,9 +158,9 @@ impl Transfers {
         self.outgoing.contains_key(&to)
     }
 
-    /// Stops the transfers to all peers that `is_wanted` rejects.
-    pub fn retain(&mut self, is_wanted: impl Fn(NodeId) -> bool) {
-        self.outgoing.retain(|to, _| is_wanted(*to));
+    /// Stops the transfers to all peers that `keep` rejects.
+    pub fn retain(&mut self, keep: impl Fn(NodeId) -> bool) {
+        self.outgoing.retain(|to, _| keep(*to));
     }
 
     /// Returns the first unacknowledged chunk of a transfer that has timed out. The transfer resumes from there.
@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn a_window_of_pieces_is_under_way_and_each_answer_lets_more_go() {
+    fn a_window_of_chunks_is_in_flight_and_each_acknowledgement_releases_more() {
         let mut transfers = Transfers::new(50, 300);
         let first = transfers.begin(0, PEER, file());
         assert_eq!(pump(&mut transfers, Some(first)), [0, 100, 200]);
@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_piece_is_sent_again_when_answers_repeat_themselves() {
+    fn a_lost_chunk_is_sent_again_after_duplicate_acknowledgements() {
         let mut transfers = Transfers::new(50, 400);
         let first = transfers.begin(0, PEER, file());
         pump(&mut transfers, Some(first));

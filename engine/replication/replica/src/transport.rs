@@ -34,23 +34,23 @@ use tokio::{
 
 mod announce;
 mod clocks;
+mod discovery;
 mod files;
 mod gossip;
 mod inbound;
 mod introduction;
-mod meeting;
 mod port;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use announce::announce_epochs;
+pub use discovery::{
+    DATA_VERSION, Met, await_members, lowest_version, meet, meet_group, query_report,
+};
 pub use files::Fetched;
 pub use gossip::{Gossip, MAX_GOSSIP_BYTES};
 use inbound::{read_frame, read_hello, receive};
 pub(crate) use introduction::Introduction;
-pub use meeting::{
-    DATA_VERSION, Met, await_members, lowest_version, meet, meet_group, query_report,
-};
 pub(crate) use port::{Callers, GroupEndpoint, PeerPort};
 
 /// Maximum number of messages queued for one peer. Further messages are dropped, which Raft treats as message loss.
@@ -146,8 +146,8 @@ pub(crate) struct Link {
 }
 
 /// Returns true if both ids are known and differ. Zero means unknown.
-fn differ(one: u64, other: u64) -> bool {
-    one != 0 && other != 0 && one != other
+fn differ(left: u64, other: u64) -> bool {
+    left != 0 && other != 0 && left != other
 }
 
 /// The members' data directory ids.
@@ -387,7 +387,7 @@ impl Sender {
     async fn run(mut self) {
         let mut backoff = Duration::from_millis(20);
         while let Some(first) = self.queue.recv().await {
-            self.took(&first);
+            self.note_dequeued(&first);
             self.reconnect.mark_unchanged();
             match self
                 .link
@@ -426,11 +426,11 @@ impl Sender {
     /// Returns the next queued message, if any.
     fn take_waiting(&mut self) -> Option<Message> {
         let message = self.queue.try_recv().ok()?;
-        self.took(&message);
+        self.note_dequeued(&message);
         Some(message)
     }
 
-    fn took(&self, message: &Message) {
+    fn note_dequeued(&self, message: &Message) {
         self.bytes
             .fetch_sub(message.wire_bytes(), Ordering::Relaxed);
     }
@@ -494,9 +494,9 @@ impl Sender {
             buffer.clear();
             let knows_changes = ack_state.knows_changes.load(Ordering::Relaxed);
             let mut message = Some(message);
-            while let Some(one) = message.take() {
-                if knows_changes || !one.is_about_group() {
-                    wire::encode(&one, &mut buffer);
+            while let Some(current) = message.take() {
+                if knows_changes || !current.is_about_group() {
+                    wire::encode(&current, &mut buffer);
                 }
                 if buffer.len() < BATCH_BYTES {
                     message = self.take_waiting();
@@ -567,7 +567,7 @@ impl Sender {
         };
         next.inspect(|message| {
             if let Some(message) = message {
-                self.took(message);
+                self.note_dequeued(message);
             }
         })
     }
@@ -638,7 +638,7 @@ impl Link {
             is_alone: self.standing.borrow().is_alone,
             last: self.last.get(),
             birth: self.data_id.load(Ordering::Relaxed),
-            version: meeting::own_version(&self.host),
+            version: discovery::own_version(&self.host),
         }
     }
 
@@ -664,7 +664,7 @@ impl Link {
     /// Returns the caller's last recovery id, if the caller belongs to the same cluster.
     fn recovery_of(&self, hello: &Hello) -> Option<RecoveryId> {
         let own = self.recovery;
-        own.beside(hello.cluster ^ self.cluster ^ own.0)
+        own.interpret(hello.cluster ^ self.cluster ^ own.0)
     }
 
     /// Writes all of `bytes`. The timeout applies to each partial write, because a whole batch may take longer on a
@@ -678,14 +678,14 @@ impl Link {
         sent.fetch_add(bytes.len() as u64, Ordering::Relaxed);
         while !bytes.is_empty() {
             let written = async {
-                let taken = stream.write(bytes).await?;
+                let accepted = stream.write(bytes).await?;
                 // An encrypted stream buffers data that the socket cannot accept yet.
-                stream.flush().await.map(|()| taken)
+                stream.flush().await.map(|()| accepted)
             };
-            let taken = self.host.timeout(self.ack_timeout, written).await;
-            match taken.map_err(|_| io::ErrorKind::TimedOut)?? {
+            let accepted = self.host.timeout(self.ack_timeout, written).await;
+            match accepted.map_err(|_| io::ErrorKind::TimedOut)?? {
                 0 => return Err(io::ErrorKind::WriteZero.into()),
-                taken => bytes = &bytes[taken..],
+                accepted => bytes = &bytes[accepted..],
             }
         }
         Ok(())
@@ -764,7 +764,7 @@ impl Acks {
                 "Keep the directory that has your data, and start the other node with an empty one so that it can join"
             }
         };
-        let (why, advice) = match () {
+        let (reason, advice) = match () {
             () if self.link.is_foreign(other.birth) => (
                 "has the data of another cluster with the same name and initial members",
                 "Keep the directory that has this cluster's data, and start the other node with an empty one so that it can join",
@@ -782,6 +782,6 @@ impl Acks {
                 joining,
             ),
         };
-        tracing::warn!(peer = self.peer, "a peer {why}. {advice}");
+        tracing::warn!(peer = self.peer, "a peer {reason}. {advice}");
     }
 }

@@ -105,8 +105,8 @@ pub enum FrameError {
 pub fn encode<T: Serialize>(body: &T, out: &mut Vec<u8>) {
     let start = out.len();
     out.extend_from_slice(&[0; HEADER_BYTES]);
-    let taken = std::mem::take(out);
-    *out = postcard::to_extend(body, taken).expect("messages encode");
+    let buffer = std::mem::take(out);
+    *out = postcard::to_extend(body, buffer).expect("messages encode");
     let len = out.len() - start - HEADER_BYTES;
     assert!(
         len <= MAX_BODY_BYTES,
@@ -142,8 +142,8 @@ pub fn decode<T: DeserializeOwned>(
     let (message, rest) = postcard::take_from_bytes(body)
         .map_err(|error| FrameError::Malformed(error.to_string()))?;
     if !rest.is_empty() {
-        let what = format!("{} trailing bytes", rest.len());
-        return Err(FrameError::Malformed(what));
+        let reason = format!("{} trailing bytes", rest.len());
+        return Err(FrameError::Malformed(reason));
     }
     Ok(message)
 }
@@ -177,12 +177,12 @@ mod tests {
     }
 
     #[test]
-    fn a_body_with_something_behind_it_is_refused() {
+    fn a_body_with_something_behind_it_is_rejected() {
         let mut body = postcard::to_stdvec(&chunk(vec![1, 2])).expect("messages encode");
         assert_eq!(decode(&frame(&body), &body), Ok(chunk(vec![1, 2])));
         body.push(0);
-        let refused = decode::<Message>(&frame(&body), &body);
-        assert!(matches!(refused, Err(FrameError::Malformed(_))));
+        let result = decode::<Message>(&frame(&body), &body);
+        assert!(matches!(result, Err(FrameError::Malformed(_))));
     }
 
     #[test]
@@ -195,8 +195,8 @@ mod tests {
         for limit in [MAX_BODY_BYTES, MAX_HELLO_BYTES] {
             assert_eq!(body_len(&header(limit), limit), Ok(limit));
             let len = limit + 1;
-            let refused = Err(FrameError::TooLong { len, limit });
-            assert_eq!(body_len(&header(len), limit), refused);
+            let expected = Err(FrameError::TooLong { len, limit });
+            assert_eq!(body_len(&header(len), limit), expected);
         }
     }
 
@@ -210,20 +210,20 @@ mod tests {
         #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
         #[test]
-        fn random_bytes_are_a_frame_or_refused(header in any::<[u8; HEADER_BYTES]>(), body in vec(any::<u8>(), 0..200)) {
+        fn random_bytes_are_a_frame_or_rejected(header in any::<[u8; HEADER_BYTES]>(), body in vec(any::<u8>(), 0..200)) {
             let _ = body_len(&header, MAX_BODY_BYTES);
             let is_right = header[5..] == frame(&body)[5..];
             prop_assert!(is_right || decode::<Message>(&header, &body) == Err(FrameError::Checksum));
         }
 
         #[test]
-        fn random_bodies_are_a_message_or_refused(body in vec(any::<u8>(), 0..200)) {
+        fn random_bodies_are_a_message_or_rejected(body in vec(any::<u8>(), 0..200)) {
             let _ = decode::<Message>(&frame(&body), &body);
             let _ = Hello::decode(&frame(&body), &body);
         }
 
         #[test]
-        fn a_changed_body_is_a_message_or_refused(at in any::<usize>(), byte in any::<u8>()) {
+        fn a_changed_body_is_a_message_or_rejected(at in any::<usize>(), byte in any::<u8>()) {
             let mut body = postcard::to_stdvec(&chunk(vec![1, 2, 3])).expect("messages encode");
             let at = at % body.len();
             body[at] = byte;
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn frames_round_trip_and_damage_is_seen() {
+    fn frames_round_trip_and_corruption_is_seen() {
         for (data_id, group, directory_id) in
             [(0, 0, 0), (u64::MAX, 0, 5), (u64::MAX, u64::MAX, u64::MAX)]
         {
@@ -259,15 +259,15 @@ mod tests {
             assert_eq!(body_len(header, MAX_HELLO_BYTES), Ok(body.len()));
             assert_eq!(Hello::decode(header, body), Ok(hello));
             for at in 0..body.len() {
-                let mut damaged = body.to_vec();
-                damaged[at] ^= 4;
-                assert_eq!(Hello::decode(header, &damaged), Err(FrameError::Checksum));
+                let mut corrupted = body.to_vec();
+                corrupted[at] ^= 4;
+                assert_eq!(Hello::decode(header, &corrupted), Err(FrameError::Checksum));
             }
         }
     }
 
     #[test]
-    fn foreign_headers_are_refused() {
+    fn foreign_headers_are_rejected() {
         let limit = MAX_BODY_BYTES;
         assert_eq!(
             body_len(b"GET / HTT", limit),
@@ -276,7 +276,7 @@ mod tests {
         let mut long = [0xff; HEADER_BYTES];
         long[0] = VERSION;
         let len = u32::MAX as usize;
-        let refused = Err(FrameError::TooLong { len, limit });
-        assert_eq!(body_len(&long, limit), refused);
+        let expected = Err(FrameError::TooLong { len, limit });
+        assert_eq!(body_len(&long, limit), expected);
     }
 }

@@ -63,7 +63,7 @@ pub struct TablesHandle {
     disk: DiskHandle,
     changed: watch::Receiver<Index>,
     watches: ServiceWatches,
-    ask_version: Option<AskVersion>,
+    query_version: Option<AskVersion>,
     /// The highest data version that all members are known to support.
     version: Arc<AtomicU32>,
 }
@@ -79,7 +79,7 @@ impl TablesHandle {
             disk,
             changed,
             watches: ServiceWatches::default(),
-            ask_version: None,
+            query_version: None,
             version: Arc::default(),
         }
     }
@@ -88,7 +88,7 @@ impl TablesHandle {
     /// Without it, this node is assumed to be the only member.
     #[must_use]
     pub fn asking(mut self, query_version: AskVersion) -> Self {
-        self.ask_version = Some(query_version);
+        self.query_version = Some(query_version);
         self
     }
 
@@ -106,7 +106,7 @@ impl TablesHandle {
 
     /// Returns whether [`require`](Self::require) would succeed at once.
     pub fn is_supported(&self, version: u32) -> bool {
-        self.ask_version.is_none()
+        self.query_version.is_none()
             || version <= LAST_UNREPORTED_VERSION.max(self.version.load(Ordering::Relaxed))
     }
 
@@ -116,7 +116,7 @@ impl TablesHandle {
     /// # Errors
     /// Returns [`CallError::NotUpgraded`] while any member may be older.
     pub async fn require(&self, version: u32) -> Result<(), CallError> {
-        let Some(query_version) = &self.ask_version else {
+        let Some(query_version) = &self.query_version else {
             return Ok(());
         };
         if self.is_supported(version) {
@@ -272,8 +272,8 @@ impl TablesHandle {
             let waiting = Arc::new(());
             let waiter = Arc::downgrade(&waiting);
             let response = self.disk.call_as(execution, consistency, move |access| {
-                let is_wanted = waiter.strong_count() > 0;
-                is_wanted.then(|| tables_of(access.machine).read(access.disk, access.now, read))
+                let has_waiter = waiter.strong_count() > 0;
+                has_waiter.then(|| tables_of(access.machine).read(access.disk, access.now, read))
             });
             Ok(response.await?.expect("the caller is waiting")?)
         })

@@ -14,7 +14,7 @@ use holdfast_replica::{
     Consistency, Standing,
     tasks::{Next, Schedule, Task, TaskResult},
 };
-use lease::{Contender, Held};
+use lease::{ActiveLease, Contender};
 use rand_chacha::rand_core::RngCore;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::{mpsc, watch};
@@ -152,16 +152,16 @@ enum Event {
 impl Task for Worker {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
         Box::pin(async {
-            let Some(held) = self.contend().await? else {
+            let Some(lease) = self.contend().await? else {
                 let delay = self
                     .contender
                     .next_check_delay(self.host.now(), &self.settings);
                 return Ok(Next::Within(delay));
             };
-            let epoch = held.epoch;
+            let epoch = lease.epoch;
             tracing::debug!(service = self.service, epoch, "lease acquired");
             self.performer.takes_over();
-            let result = self.hold(held).await;
+            let result = self.hold(lease).await;
 
             // If the release is lost, the next holder waits for the lease to expire.
             let service = self.service.to_owned();
@@ -176,7 +176,7 @@ impl Task for Worker {
 
 impl Worker {
     /// Tries to acquire the lease, if there is work and the lease is free or has expired.
-    async fn contend(&mut self) -> Result<Option<Held>, CallError> {
+    async fn contend(&mut self) -> Result<Option<ActiveLease>, CallError> {
         let service = self.service;
         let query = self
             .tables
@@ -200,14 +200,14 @@ impl Worker {
         };
         Ok(match self.tables.call(&acquire).await? {
             (_, Reply::Leased { epoch }) => {
-                Some(Held::new(epoch, requested_at, self.settings.lease))
+                Some(ActiveLease::new(epoch, requested_at, self.settings.lease))
             }
             _ => None,
         })
     }
 
     /// Performs effects while the lease is valid and there is work.
-    async fn hold(&mut self, held: Held) -> Result<(), CallError> {
+    async fn hold(&mut self, lease: ActiveLease) -> Result<(), CallError> {
         let (events, mut queue) = mpsc::unbounded_channel();
         let bounds = self.settings.bounds;
         let watcher = self.host.spawn(self.service, {
@@ -219,7 +219,7 @@ impl Worker {
         });
         let mut shift = Shift {
             worker: self,
-            held,
+            lease,
             work_queue: WorkQueue::new(bounds),
             running: BTreeMap::new(),
             results: Vec::new(),
@@ -242,7 +242,7 @@ impl Worker {
 /// The state of a worker while it holds the lease.
 struct Shift<'a> {
     worker: &'a mut Worker,
-    held: Held,
+    lease: ActiveLease,
     work_queue: WorkQueue,
     running: BTreeMap<i64, TaskHandle>,
     /// Results that have not been proposed yet. Their rows still count as in flight.
@@ -263,7 +263,7 @@ impl Shift<'_> {
         self.refill().await?;
         loop {
             let now = self.worker.host.now();
-            if !self.held.holds(now) || !self.worker.standing.borrow().leads {
+            if !self.lease.holds(now) || !self.worker.standing.borrow().leads {
                 return Ok(());
             }
             self.start_due(now);
@@ -420,7 +420,7 @@ impl Shift<'_> {
             let (tables, events) = (self.worker.tables.clone(), self.events.clone());
             let call = Call::Settle {
                 service: self.worker.service.to_owned(),
-                epoch: self.held.epoch,
+                epoch: self.lease.epoch,
                 settled: settled.clone(),
             };
             let host = self.worker.host.clone();
@@ -466,14 +466,14 @@ impl Shift<'_> {
     }
 
     fn renew_if_due(&mut self, now: Moment) {
-        if self.renewing || now < self.held.renew_at() {
+        if self.renewing || now < self.lease.renew_at() {
             return;
         }
         self.renewing = true;
         let (tables, events) = (self.worker.tables.clone(), self.events.clone());
         let call = Call::Renew {
             service: self.worker.service.to_owned(),
-            epoch: self.held.epoch,
+            epoch: self.lease.epoch,
         };
         let host = self.worker.host.clone();
         self.worker.host.spawn(self.worker.service, async move {
@@ -494,7 +494,7 @@ impl Shift<'_> {
         self.renewing = false;
         match reply {
             Some(Reply::Leased { .. }) => {
-                self.held.renewed(requested_at);
+                self.lease.renewed(requested_at);
                 true
             }
             None => true,
@@ -514,9 +514,9 @@ impl Shift<'_> {
     }
 
     fn next_deadline(&self, now: Moment) -> Moment {
-        let mut deadline = self.held.until();
+        let mut deadline = self.lease.until();
         if !self.renewing {
-            deadline = deadline.min(self.held.renew_at());
+            deadline = deadline.min(self.lease.renew_at());
         }
         if self.batches < BATCHES_UNDER_WAY
             && let Some(oldest) = self.oldest_result

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use holdfast_host::{Disk, UnixTime};
 use holdfast_planted::planted;
 use holdfast_raft::Index;
-use holdfast_replica::{DATA_VERSION, DiskCommand, DiskMachine, DiskMachineError, HeldFile};
+use holdfast_replica::{DATA_VERSION, DiskCommand, DiskMachine, DiskMachineError, PinnedFile};
 use holdfast_sqlite::{
     Database, Error, Options, PageChecksums,
     rusqlite::{Transaction, config::DbConfig, params},
@@ -26,7 +26,7 @@ use std::{
 use tokio::sync::watch;
 
 /// Maximum size of the write-ahead log, in bytes, while the database file is held for another replica.
-const HELD_LOG_BYTES: u64 = 4 << 30;
+const PINNED_LOG_BYTES: u64 = 4 << 30;
 /// Options for opening [`Tables`].
 #[derive(Clone)]
 pub struct TablesOptions {
@@ -56,7 +56,7 @@ pub struct Tables {
     notifier: Notifier,
     revocations: u64,
     /// The database file, while it is being sent to another replica.
-    held: Option<HeldFile>,
+    pinned: Option<PinnedFile>,
     /// The first corruption that was found outside the calls of the database.
     corruption: Arc<OnceLock<String>>,
 }
@@ -79,7 +79,7 @@ impl Tables {
             applied: 0,
             changed: watch::Sender::new(0),
             revocations: 0,
-            held: None,
+            pinned: None,
             corruption: Arc::default(),
         };
         tables.reopen(disk, now)?;
@@ -192,7 +192,7 @@ impl Tables {
 
     /// Returns some free pages to the file system. Returns whether it should be called again.
     pub fn shrink(&mut self, disk: &mut dyn Disk, now: UnixTime) -> Result<bool, Error> {
-        Ok(self.held.is_none() && self.database().shrink(disk, now)?)
+        Ok(self.pinned.is_none() && self.database().shrink(disk, now)?)
     }
 
     /// Notifies all services that the tables were restored from a backup. This modifies the tables outside the log, so
@@ -230,16 +230,16 @@ impl Tables {
     }
 
     /// Returns a held file that is verified against `checksums` before it is sent.
-    fn checked_file(&self, path: &Path, checksums: PageChecksums) -> HeldFile {
-        let file = HeldFile::new(path);
-        let (held, corruption) = (file.clone(), self.corruption.clone());
+    fn checked_file(&self, path: &Path, checksums: PageChecksums) -> PinnedFile {
+        let file = PinnedFile::new(path);
+        let (pinned, corruption) = (file.clone(), self.corruption.clone());
         let is_database = path == self.options.path;
         file.checked(move |disk| {
             let Err(error) = checksums.verify(disk) else {
                 return true;
             };
             // A revoked file may have changed.
-            if is_database && held.is_held() && holdfast_host::is_corruption(&error) {
+            if is_database && pinned.is_pinned() && holdfast_host::is_corruption(&error) {
                 corruption.get_or_init(|| error.to_string());
             }
             false
@@ -257,8 +257,8 @@ impl Tables {
 
     /// Revokes the held database file, because it is about to change.
     fn take_back(&mut self) {
-        if let Some(held) = self.held.take() {
-            held.take_back();
+        if let Some(pinned) = self.pinned.take() {
+            pinned.take_back();
         }
     }
 
@@ -267,8 +267,12 @@ impl Tables {
     }
 
     /// Returns a description of any corruption that SQLite detects in the database file.
-    pub fn damage(&mut self, disk: &mut dyn Disk, now: UnixTime) -> Result<Option<String>, Error> {
-        self.database().damage(disk, now)
+    pub fn find_corruption(
+        &mut self,
+        disk: &mut dyn Disk,
+        now: UnixTime,
+    ) -> Result<Option<String>, Error> {
+        self.database().check_integrity(disk, now)
     }
 }
 
@@ -340,9 +344,9 @@ impl DiskMachine for Tables {
         self.show(disk, now, When::Applied).map_err(fatal)?;
         self.changed.send_replace(last.index);
         self.notifier.notify_changed(&mut self.services, last.index);
-        if self.held.is_some() {
+        if self.pinned.is_some() {
             let log = self.database().log_bytes(disk);
-            if log.map_err(|error| fatal(error.into()))? > HELD_LOG_BYTES {
+            if log.map_err(|error| fatal(error.into()))? > PINNED_LOG_BYTES {
                 self.release(disk, now)?;
             }
         }
@@ -363,13 +367,13 @@ impl DiskMachine for Tables {
         disk: &mut dyn Disk,
         now: UnixTime,
         _: &Path,
-    ) -> Result<HeldFile, DiskMachineError> {
+    ) -> Result<PinnedFile, DiskMachineError> {
         self.take_back();
         self.database().hold(disk, now).map_err(fatal)?;
         let checksums = self.database().checksums();
-        let held = self.checked_file(&self.options.path, checksums);
-        self.held = Some(held.clone());
-        Ok(held)
+        let pinned = self.checked_file(&self.options.path, checksums);
+        self.pinned = Some(pinned.clone());
+        Ok(pinned)
     }
 
     fn pin(
@@ -377,7 +381,7 @@ impl DiskMachine for Tables {
         disk: &mut dyn Disk,
         now: UnixTime,
         spare: &Path,
-    ) -> Result<HeldFile, DiskMachineError> {
+    ) -> Result<PinnedFile, DiskMachineError> {
         self.copy_to(disk, now, spare)?;
         let checksums = PageChecksums::scan(disk, spare).map_err(|error| fatal(error.into()))?;
         Ok(self.checked_file(spare, checksums))

@@ -15,7 +15,7 @@ use holdfast_cluster::{
     agreement::Agreement,
     bootstrap::{persist_data_id, same_cluster_check},
     credentials::Credentials,
-    folder::{DataFolder, FolderError},
+    data_dir::{DataDir, DataDirError},
     groups::{Groups, Starter},
     maintenance::Maintenance,
     repair::was_repaired,
@@ -80,7 +80,7 @@ pub(super) async fn load(
 pub(super) async fn serve(
     host: &Host,
     config: &NodeConfig,
-    data_dir: &DataFolder,
+    data_dir: &DataDir,
     join_info: JoinInfo,
     credentials: Credentials,
     hooks: Hooks,
@@ -193,7 +193,7 @@ pub(super) async fn serve(
 async fn join(
     host: &Host,
     config: &NodeConfig,
-    data_dir: &DataFolder,
+    data_dir: &DataDir,
     join_info: JoinInfo,
     credentials: &Credentials,
     hooks: &Hooks,
@@ -202,7 +202,7 @@ async fn join(
     let path = data_dir.path().to_owned();
     let was_repaired = host
         .blocking(move |disk| {
-            was_repaired(disk, &path).map_err(|error| FolderError::Disk { path, error })
+            was_repaired(disk, &path).map_err(|error| DataDirError::Disk { path, error })
         })
         .await?;
     let tables = open_tables(host, config.services.catalog(), data_dir, hooks).await?;
@@ -254,7 +254,7 @@ async fn join(
         Err(error) => {
             replica.shutdown().await;
             let path = data_dir.path().to_owned();
-            return Err(FolderError::Disk { path, error }.into());
+            return Err(DataDirError::Disk { path, error }.into());
         }
     };
 

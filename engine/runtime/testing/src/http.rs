@@ -100,10 +100,13 @@ impl Endpoint {
 }
 
 /// Polls until a condition holds.
-pub fn wait_for(what: &str, mut condition: impl FnMut() -> bool) {
+pub fn wait_for(description: &str, mut condition: impl FnMut() -> bool) {
     let deadline = Instant::now() + TIMEOUT;
     while !condition() {
-        assert!(Instant::now() < deadline, "waited {TIMEOUT:?} for {what}");
+        assert!(
+            Instant::now() < deadline,
+            "waited {TIMEOUT:?} for {description}"
+        );
         std::thread::sleep(Duration::from_millis(2));
     }
 }

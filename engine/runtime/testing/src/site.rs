@@ -17,8 +17,8 @@ pub struct Site {
 
 #[derive(Default)]
 struct State {
-    asked: BTreeMap<String, u32>,
-    held: BTreeSet<String>,
+    request_counts: BTreeMap<String, u32>,
+    blocked: BTreeSet<String>,
     changed: BTreeMap<String, &'static str>,
 }
 
@@ -47,15 +47,15 @@ impl Site {
     }
 
     /// How often `path` was asked for.
-    pub fn asked(&self, path: &str) -> u32 {
+    pub fn request_count(&self, path: &str) -> u32 {
         let state = self.state.0.lock().expect("a lock");
-        state.asked.get(path).copied().unwrap_or(0)
+        state.request_counts.get(path).copied().unwrap_or(0)
     }
 
     /// From now on `path` is not answered.
     pub fn hold(&self, path: &str) {
         let mut state = self.state.0.lock().expect("a lock");
-        state.held.insert(path.to_owned());
+        state.blocked.insert(path.to_owned());
     }
 
     /// From now on `path` is answered with this status, and an empty page.
@@ -66,7 +66,7 @@ impl Site {
 
     /// Answers everything again.
     pub fn release(&self) {
-        self.state.0.lock().expect("a lock").held.clear();
+        self.state.0.lock().expect("a lock").blocked.clear();
         self.state.1.notify_all();
     }
 }
@@ -103,8 +103,8 @@ fn serve(stream: TcpStream, state: &(Mutex<State>, Condvar)) {
             header.clear();
         }
         let mut now = state.0.lock().expect("a lock");
-        *now.asked.entry(path.clone()).or_default() += 1;
-        while now.held.contains(&path) {
+        *now.request_counts.entry(path.clone()).or_default() += 1;
+        while now.blocked.contains(&path) {
             now = state.1.wait(now).expect("a lock");
         }
         let changed = now.changed.get(&path).copied();
@@ -119,8 +119,8 @@ fn serve(stream: TcpStream, state: &(Mutex<State>, Condvar)) {
             body
         };
         let len = body.len();
-        let answer = format!("HTTP/1.1 {status}\r\n{head}Content-Length: {len}\r\n\r\n{body}");
-        if reader.get_mut().write_all(answer.as_bytes()).is_err() {
+        let response = format!("HTTP/1.1 {status}\r\n{head}Content-Length: {len}\r\n\r\n{body}");
+        if reader.get_mut().write_all(response.as_bytes()).is_err() {
             return;
         }
     }

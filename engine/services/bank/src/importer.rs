@@ -154,7 +154,7 @@ impl<'a> Importer<'a> {
             | Operation::BookAgain => Ok(operation),
             _ if self.is_extended().await? => Ok(Operation::Extended(Box::new(operation))),
             Operation::Split { .. } | Operation::RematchWaiting(_) | Operation::Batches { .. } => {
-                Err(self.backend.not_carried_out(CallError::NotUpgraded))
+                Err(self.backend.not_applied(CallError::NotUpgraded))
             }
             _ => Ok(operation),
         }
@@ -164,7 +164,7 @@ impl<'a> Importer<'a> {
         match self.backend.tables.require(version).await {
             Ok(()) => Ok(true),
             Err(CallError::NotUpgraded) => Ok(false),
-            Err(error) => Err(self.backend.not_carried_out(error)),
+            Err(error) => Err(self.backend.not_applied(error)),
         }
     }
 
@@ -182,7 +182,7 @@ impl<'a> Importer<'a> {
         self.backend.begin_proposal()?;
         let tables = &self.backend.tables;
         let proposed = tables.propose::<Bank>(self.caller.clone(), &command).await;
-        let proposed = proposed.map_err(|error| self.backend.not_carried_out(error))?;
+        let proposed = proposed.map_err(|error| self.backend.not_applied(error))?;
         Ok((proposed.outcome, proposed.replayed))
     }
 
@@ -433,7 +433,7 @@ fn weight_of(line: &Line) -> usize {
 /// Returns the balances around each line. The lines are sorted by date.
 fn running_balances(mut balance: i64, lines: &[Line]) -> Vec<RunningBalances> {
     let mut all = Vec::new();
-    for day in lines.chunk_by(|one, next| one.date == next.date) {
+    for day in lines.chunk_by(|line, next| line.date == next.date) {
         let start = balance;
         let end = (day.iter()).fold(start, |sum, line| sum.saturating_add(line.amount));
         for line in day {

@@ -29,7 +29,7 @@ pub(crate) fn check_lines(
         for (date, amount) in lines {
             let first = (date.number() - MAX_SHIFT).max(earliest);
             let last = (date.number() + MAX_SHIFT).min(closing.date.number());
-            let values = params![account.place, amount, first, last, format_bit(None)];
+            let values = params![account.row_id, amount, first, last, format_bit(None)];
             if first <= last && tables.first(sql, values, |_| Ok(()))?.is_some() {
                 return Err(conflict(format!(
                     "the line of {} on {date} may have been booked before the upgrade. First import the camt statements of \

@@ -160,7 +160,7 @@ impl Blobs {
             let draft = this.lock().begin(disk)?;
             let lease = Lease {
                 blobs: this,
-                held: Some(draft),
+                draft: Some(draft),
             };
             Ok(Upload { lease })
         });
@@ -176,12 +176,12 @@ pub struct Upload {
 /// A guard that abandons a draft on drop, including when the caller is cancelled during a disk operation.
 struct Lease {
     blobs: Blobs,
-    held: Option<Draft>,
+    draft: Option<Draft>,
 }
 
 impl Drop for Lease {
     fn drop(&mut self) {
-        let Some(draft) = self.held.take() else {
+        let Some(draft) = self.draft.take() else {
             return;
         };
         self.blobs.lock().abandon(&draft);
@@ -190,7 +190,7 @@ impl Drop for Lease {
 
 impl Lease {
     fn write(&mut self, disk: &mut dyn Disk, bytes: &[u8]) -> Result<(), StoreError> {
-        let Some(draft) = &mut self.held else {
+        let Some(draft) = &mut self.draft else {
             unreachable!("the draft is only sealed when it is finished");
         };
         self.blobs.lock().reserve(disk, draft, bytes.len() as u64)?;
@@ -198,12 +198,12 @@ impl Lease {
     }
 
     fn finish(mut self, disk: &mut dyn Disk) -> Result<(BlobInfo, bool), StoreError> {
-        let Some(draft) = &self.held else {
+        let Some(draft) = &self.draft else {
             unreachable!("the draft is only sealed when it is finished");
         };
         // On error, the draft stays in the lease and is abandoned on drop.
         let sealed = draft.seal(disk)?;
-        self.held = None;
+        self.draft = None;
         self.blobs.lock().commit(disk, sealed)
     }
 }

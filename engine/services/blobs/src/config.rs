@@ -6,7 +6,7 @@ use serde::Deserialize;
 use std::num::NonZeroU16;
 
 /// Maximum number of blobs on a node. Each needs a periodic DHT announcement, and the limit of 10,000
-/// ([`holdfast_peers::MAX_KEPT`]) is shared with other announcements.
+/// ([`holdfast_peers::MAX_REPUBLISHED`]) is shared with other announcements.
 const MAX_BLOBS: usize = 9_000;
 
 /// `[blobs]`: content-addressed blobs. The node stores them, announces them in the DHT, and serves them to any client
@@ -66,9 +66,9 @@ impl BlobsSection {
             ("blobs.blobs", self.blobs as u64, 1, MAX_BLOBS as u64),
         ];
         let mut ranges = ranges.into_iter();
-        ranges.find_map(|(key, value, least, most)| {
-            (!(least..=most).contains(&value))
-                .then(|| format!("{key} is {value}; it must be between {least} and {most}"))
+        ranges.find_map(|(key, value, min, max)| {
+            (!(min..=max).contains(&value))
+                .then(|| format!("{key} is {value}; it must be between {min} and {max}"))
         })
     }
 

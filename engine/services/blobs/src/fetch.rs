@@ -84,7 +84,7 @@ pub enum ProviderError {
 #[derive(Debug, thiserror::Error)]
 pub enum FetchError {
     /// No provider delivered the blob.
-    #[error("{}", told(.0))]
+    #[error("{}", describe_failures(.0))]
     Nobody(Vec<(SocketAddr, ProviderError)>),
     /// The download timed out. The partial data is kept for the next attempt.
     #[error("timed out fetching the blob; the partial download is kept in {}", part.display())]
@@ -108,17 +108,17 @@ pub enum FetchError {
     },
 }
 
-fn told(failed: &[(SocketAddr, ProviderError)]) -> String {
+fn describe_failures(failed: &[(SocketAddr, ProviderError)]) -> String {
     if failed.is_empty() {
         return "no providers found for the blob".to_owned();
     }
-    let told = failed
+    let descriptions = failed
         .iter()
         .map(|(provider, error)| format!("{provider}: {error}"));
-    let told: Vec<String> = told.collect();
+    let descriptions: Vec<String> = descriptions.collect();
     format!(
         "failed to fetch the blob from any provider ({})",
-        told.join("; ")
+        descriptions.join("; ")
     )
 }
 
@@ -225,7 +225,7 @@ fn failed(path: &Path) -> impl FnOnce(io::Error) -> FetchError {
 }
 
 /// Returns the path with `ending` appended as an extension.
-fn beside(target: &Path, ending: impl fmt::Display) -> PathBuf {
+fn with_suffix(target: &Path, ending: impl fmt::Display) -> PathBuf {
     let mut name = target.as_os_str().to_owned();
     name.push(format!(".{ending}"));
     name.into()
@@ -239,7 +239,7 @@ impl Part {
         settings: &FetchSettings,
     ) -> Result<Part, FetchError> {
         // The file name includes the ID, so partial data of another blob is never resumed.
-        let path = beside(target, format_args!("{id}.part"));
+        let path = with_suffix(target, format_args!("{id}.part"));
         let (limit, host) = (settings.blob_bytes, host.clone());
         let (settings, target, own) = (*settings, target.to_owned(), host.clone());
         let opened = host.blocking(move |disk| {
@@ -317,15 +317,15 @@ impl Part {
     async fn pull(&mut self, client: &Client, provider: SocketAddr) -> Result<(), Failed> {
         let url = format!("http://{provider}/v1/blobs/{}", self.id);
         let url = Url::parse(&url).map_err(|error| provider_failed(error.to_string()))?;
-        let most = self.settings.piece_bytes;
+        let max_bytes = self.settings.piece_bytes;
         let mut total = None;
         while total.is_none_or(|total| self.bytes < total) {
-            let last = self.bytes + most - 1;
+            let last = self.bytes + max_bytes - 1;
             let request = Request::get(url.clone())
                 .header("range", &format!("bytes={}-{last}", self.bytes))
                 .map_err(|error| provider_failed(error.to_string()))?;
             let choose = move |head: &Head| match head.status {
-                StatusCode::PARTIAL_CONTENT => BodyPolicy::Collect { max: most },
+                StatusCode::PARTIAL_CONTENT => BodyPolicy::Collect { max: max_bytes },
                 _ => BodyPolicy::Discard,
             };
             let response = client.send(&request, &choose).await;
@@ -345,9 +345,9 @@ impl Part {
             if all > self.settings.blob_bytes {
                 return Err(Failed::Provider(ProviderError::TooLarge(all)));
             }
-            let is_asked =
+            let matches_request =
                 start == self.bytes && end < all && total.is_none_or(|total| total == all);
-            if !is_asked || response.body.len() as u64 != end - start + 1 {
+            if !matches_request || response.body.len() as u64 != end - start + 1 {
                 return Err(Failed::Provider(ProviderError::Range));
             }
             self.write(provider, response.body).await?;
@@ -358,10 +358,10 @@ impl Part {
 
     async fn write(&mut self, provider: SocketAddr, bytes: Bytes) -> Result<(), FetchError> {
         self.sources.insert(Some(provider));
-        let (file, at, piece) = (self.files.part, self.bytes, bytes.clone());
+        let (file, at, chunk) = (self.files.part, self.bytes, bytes.clone());
         let written = self
             .host
-            .blocking(move |disk| write_all_at(disk, file, at, &piece));
+            .blocking(move |disk| write_all_at(disk, file, at, &chunk));
         written.await.map_err(failed(&self.path))?;
         self.hasher.update(&bytes);
         self.bytes += bytes.len() as u64;
@@ -383,8 +383,8 @@ impl Part {
         let (file, target) = (self.files.part, target.to_owned());
         let path = self.path.clone();
         let finished = self.host.blocking(move |disk| {
-            let folder = match target.parent() {
-                Some(folder) if !folder.as_os_str().is_empty() => folder,
+            let directory = match target.parent() {
+                Some(directory) if !directory.as_os_str().is_empty() => directory,
                 _ => Path::new("."),
             };
             // After a failed fsync the contents are unknown, so the blob must be fetched again.
@@ -393,7 +393,7 @@ impl Part {
                 return Err(failed(&path)(error));
             }
             disk.rename(&path, &target).map_err(failed(&target))?;
-            disk.sync_dir(folder).map_err(failed(folder))
+            disk.sync_dir(directory).map_err(failed(directory))
         });
         finished.await
     }

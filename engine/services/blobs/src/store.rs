@@ -23,7 +23,7 @@ use std::{
 /// Maximum number of concurrent uploads.
 pub const MAX_DRAFTS: usize = 16;
 /// Chunk size for reading a blob to verify it.
-const PIECE_BYTES: usize = 256 << 10;
+const CHUNK_BYTES: usize = 256 << 10;
 const DRAFT: &str = "draft-";
 
 /// Size limits of a store.
@@ -341,9 +341,9 @@ impl BlobStore {
         if length > self.limits.blob_bytes {
             return Err(StoreError::TooLarge(self.limits.blob_bytes));
         }
-        let taken = self.bytes + self.unfinished_beside(draft);
-        if taken.saturating_add(length) > self.limits.store_bytes {
-            return Err(StoreError::Full(taken));
+        let used = self.bytes + self.unfinished_beside(draft);
+        if used.saturating_add(length) > self.limits.store_bytes {
+            return Err(StoreError::Full(used));
         }
         self.drafts.insert(draft.number, length);
         Ok(())
@@ -504,9 +504,9 @@ pub(crate) fn verified_checksums(
 ) -> io::Result<Option<Checksums>> {
     let (mut hasher, mut checksums) = (Sha256::new(), Checksums::default());
     let file = disk.open(path, OpenMode::Read)?;
-    let scanned = scan(disk, file, info.bytes, &mut |piece| {
-        hasher.update(piece);
-        checksums.update(piece);
+    let scanned = scan(disk, file, info.bytes, &mut |chunk| {
+        hasher.update(chunk);
+        checksums.update(chunk);
     });
     disk.close(file);
     match scanned {
@@ -520,7 +520,7 @@ pub(crate) fn verified_checksums(
 /// Hashes the first `bytes` bytes of a file, and returns the unfinalized hasher.
 pub(crate) fn hash(disk: &mut dyn Disk, file: FileId, bytes: u64) -> io::Result<Sha256> {
     let mut hasher = Sha256::new();
-    scan(disk, file, bytes, &mut |piece| hasher.update(piece))?;
+    scan(disk, file, bytes, &mut |chunk| hasher.update(chunk))?;
     Ok(hasher)
 }
 
@@ -531,13 +531,13 @@ fn scan(
     bytes: u64,
     consume: &mut dyn FnMut(&[u8]),
 ) -> io::Result<()> {
-    let mut buffer = vec![0; PIECE_BYTES];
+    let mut buffer = vec![0; CHUNK_BYTES];
     let mut at = 0;
     while at < bytes {
-        let piece = (bytes - at).min(PIECE_BYTES as u64) as usize;
-        read_exact_at(disk, file, at, &mut buffer[..piece])?;
-        consume(&buffer[..piece]);
-        at += piece as u64;
+        let chunk_len = (bytes - at).min(CHUNK_BYTES as u64) as usize;
+        read_exact_at(disk, file, at, &mut buffer[..chunk_len])?;
+        consume(&buffer[..chunk_len]);
+        at += chunk_len as u64;
     }
     Ok(())
 }

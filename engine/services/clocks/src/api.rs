@@ -4,14 +4,14 @@ use crate::{
     Clocks, ClocksError, Command, Event, Outcome, SERVICE_NAME, Stored,
     conditional::Conditional,
     counters::CounterDeletes,
-    events::{self, Place},
+    events::{self, LogPosition},
     extended::Extended,
     journal::JournalWrites,
     keys, riak, service,
 };
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_api::{
-    Answer, Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, Scope,
+    Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, Scope, TypedResponse,
     backend::{COMMAND, READ},
     launch::Manifest,
     operations,
@@ -77,7 +77,7 @@ pub const WRITES: Scope = Scope::new("clocks:write");
 
 /// The last event of a page.
 #[derive(Serialize, Deserialize)]
-struct EventPosition(Place);
+struct EventPosition(LogPosition);
 
 impl Position for EventPosition {
     const LIST: u8 = 8;
@@ -105,7 +105,7 @@ operations! {
     /// Lists the keys that have values.
     Keys: ListRequest => KeysReply, at "/v1/clocks/keys", by list_keys,
         Operation::read::<Self>("clocksKeys", READS, "List keys", "A page of keys.")
-            .refusing(&[&[P::InvalidCursor], READ])
+            .with_errors(&[&[P::InvalidCursor], READ])
             .verb("keys", &[]),
         header: "KEY";
 
@@ -125,7 +125,7 @@ operations! {
             Reply::json::<WrittenReply>("The value was written."),
         )
         .with_body::<Self>("The value, and the context of the client's read.")
-        .refusing(&[&[P::QuotaReached], READ, COMMAND])
+        .with_errors(&[&[P::QuotaReached], READ, COMMAND])
         .taking(&[Parameter::IDEMPOTENCY_KEY, Quorum::PARAMETER])
         .by(|call| {
             let handler = |ctx, request, quorum| Box::pin(put(ctx, request, quorum)) as _;
@@ -142,7 +142,7 @@ operations! {
             "Delete the values that were read",
             Reply::json::<WrittenReply>("The values were deleted."),
         )
-        .refusing(&[READ, COMMAND])
+        .with_errors(&[READ, COMMAND])
         .taking(&[Parameter::IDEMPOTENCY_KEY, Quorum::PARAMETER])
         .by(|call| {
             let handler = |ctx, request, quorum| Box::pin(delete(ctx, request, quorum)) as _;
@@ -160,7 +160,7 @@ operations! {
             Reply::json::<WrittenReply>("The key was resolved. Concurrently written values are kept."),
         )
         .with_body::<Self>("The resolution rule.")
-        .refusing(&[&[P::NotFound, P::WrongStatus], READ, COMMAND])
+        .with_errors(&[&[P::NotFound, P::WrongStatus], READ, COMMAND])
         .verb("resolve", &[("rule", "")]);
 
     /// Adds events to a log.
@@ -173,7 +173,7 @@ operations! {
             Reply::json::<RecordedReply>("The events were recorded."),
         )
         .with_body::<Self>("The events, in any order.")
-        .refusing(&[&[P::WrongStatus], COMMAND])
+        .with_errors(&[&[P::WrongStatus], COMMAND])
         .verb("record", &[("events", "")]);
 
     /// Lists the events of a log.
@@ -184,7 +184,7 @@ operations! {
             "List the events of a log in causal order",
             "A page of events.",
         )
-        .refusing(&[&[P::InvalidCursor], READ])
+        .with_errors(&[&[P::InvalidCursor], READ])
         .verb("log", &[]),
         show: show_list;
 
@@ -196,17 +196,17 @@ operations! {
             "Show the causal order of two events",
             "The causal order.",
         )
-        .refusing(&[&[P::NotFound], READ])
+        .with_errors(&[&[P::NotFound], READ])
         .verb("order", &[("first", ""), ("second", "")]);
 }
 
-async fn list_keys(asked: RequestContext<'_>, request: ListRequest) -> HandlerResult<KeysReply> {
+async fn list_keys(context: RequestContext<'_>, request: ListRequest) -> HandlerResult<KeysReply> {
     let read = |reader: Reader<'_>, from: Option<KeyPosition>, limit| {
         let after = from.map_or_else(String::new, |KeyPosition(key)| key);
         service::keys(reader, &after, limit)
     };
     let position = |key: &String| KeyPosition(key.clone());
-    let found = asked
+    let found = context
         .list(&request, service::MAX_KEYS, read, position)
         .await?;
     let (keys, next) = found;
@@ -214,7 +214,7 @@ async fn list_keys(asked: RequestContext<'_>, request: ListRequest) -> HandlerRe
         keys,
         next: next.clone(),
     };
-    Ok(Answer::from(reply).then(next))
+    Ok(TypedResponse::from(reply).then(next))
 }
 
 /// A request to read a key.
@@ -253,16 +253,16 @@ pub struct ValueReply {
     pub written_at: String,
 }
 
-async fn get(asked: RequestContext<'_>, request: GetRequest) -> HandlerResult<KeyReply> {
+async fn get(context: RequestContext<'_>, request: GetRequest) -> HandlerResult<KeyReply> {
     let quorum = match request.consistency {
         Consistency::Linearizable => Quorum::Majority,
         Consistency::Stale => Quorum::Nodes(1),
     };
-    let found = keys::Keys::of(asked.parts)
+    let found = keys::Keys::of(context.parts)
         .values(&request.key, quorum)
         .await?;
-    let values = found.values().iter().map(|(_, stored)| told(stored));
-    Ok(Answer::from(KeyReply {
+    let values = found.values().iter().map(|(_, stored)| to_reply(stored));
+    Ok(TypedResponse::from(KeyReply {
         values: values.collect(),
         context: token::encode(request.key.as_bytes(), &found.context()),
     }))
@@ -272,13 +272,13 @@ fn show_get(reply: &KeyReply) -> String {
     let mut text: String = reply
         .values
         .iter()
-        .map(|one| format!("{}\n", one.value))
+        .map(|sibling| format!("{}\n", sibling.value))
         .collect();
     let _ = writeln!(text, "context {}", reply.context);
     text
 }
 
-fn told(stored: &Stored) -> ValueReply {
+fn to_reply(stored: &Stored) -> ValueReply {
     let text = String::from_utf8(stored.bytes.clone());
     ValueReply {
         is_base64: text.is_err(),
@@ -319,7 +319,7 @@ pub struct WrittenReply {
 }
 
 async fn put(
-    asked: RequestContext<'_>,
+    request_context: RequestContext<'_>,
     request: PutRequest,
     quorum: Quorum,
 ) -> HandlerResult<WrittenReply> {
@@ -335,7 +335,7 @@ async fn put(
         written_at: 0,
     };
     let context = context(&request.key, request.context.as_deref())?;
-    write(asked, request.key, context, Some(value), quorum).await
+    write(request_context, request.key, context, Some(value), quorum).await
 }
 
 /// Decodes the causal context that a client sends back.
@@ -348,22 +348,22 @@ pub(crate) fn context(key: &str, token: Option<&str>) -> Result<Clock<u64>, Prob
 }
 
 async fn write(
-    asked: RequestContext<'_>,
+    request_context: RequestContext<'_>,
     key: String,
     context: Clock<u64>,
     value: Option<Stored>,
     quorum: Quorum,
-) -> Result<Answer<WrittenReply>, Problem> {
+) -> Result<TypedResponse<WrittenReply>, Problem> {
     let name = key.clone();
     // The client has seen only the value that it writes, if any.
     let known = u64::from(value.is_some());
     let reply = |count: u64, context: Option<Clock<u64>>| {
         let context = context.map(|context| token::encode(name.as_bytes(), &context));
-        Answer::from(WrittenReply { count, context })
+        TypedResponse::from(WrittenReply { count, context })
     };
 
-    let keys = keys::Keys::of(asked.parts);
-    let has_idempotency_key = asked
+    let keys = keys::Keys::of(request_context.parts);
+    let has_idempotency_key = request_context
         .caller()
         .is_some_and(|caller| caller.idempotency.is_some());
     if keys.journal.serves(quorum).await && !has_idempotency_key {
@@ -386,11 +386,11 @@ async fn write(
             is_new: false,
         },
     };
-    let carried = asked.propose::<Clocks>(&command).await?;
-    let Outcome::Key { values, context } = carried.outcome.map_err(to_problem)? else {
+    let proposed = request_context.propose::<Clocks>(&command).await?;
+    let Outcome::Key { values, context } = proposed.outcome.map_err(to_problem)? else {
         unreachable!("a key write returns a key outcome");
     };
-    Ok(reply(values, (values <= known).then_some(context)).replayed(carried.replayed))
+    Ok(reply(values, (values <= known).then_some(context)).replayed(proposed.replayed))
 }
 
 /// A request to delete values.
@@ -404,12 +404,12 @@ pub struct DeleteRequest {
 }
 
 async fn delete(
-    asked: RequestContext<'_>,
+    request_context: RequestContext<'_>,
     request: DeleteRequest,
     quorum: Quorum,
 ) -> HandlerResult<WrittenReply> {
     let context = context(&request.key, Some(&request.context))?;
-    write(asked, request.key, context, None, quorum).await
+    write(request_context, request.key, context, None, quorum).await
 }
 
 /// The rule for resolving several values into one.
@@ -437,10 +437,10 @@ pub struct ResolveRequest {
 }
 
 async fn handle_resolve(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: ResolveRequest,
 ) -> HandlerResult<WrittenReply> {
-    let found = keys::Keys::of(asked.parts)
+    let found = keys::Keys::of(context.parts)
         .values(&request.key, Quorum::Majority)
         .await?;
     let mut all: Vec<&Stored> = found.values().iter().map(|(_, stored)| stored).collect();
@@ -448,7 +448,7 @@ async fn handle_resolve(
     all.sort_by_key(|stored| stored.written_at);
     let value = request.rule.resolve(&all)?;
     write(
-        asked,
+        context,
         request.key,
         found.context(),
         Some(value),
@@ -469,18 +469,18 @@ impl Rule {
             return Ok(last);
         }
         if self == Rule::Greatest {
-            let number = |one: &Stored| {
-                std::str::from_utf8(&one.bytes)
+            let number = |stored: &Stored| {
+                std::str::from_utf8(&stored.bytes)
                     .ok()?
                     .trim()
                     .parse::<f64>()
                     .ok()
             };
-            let numbers = all.iter().filter(|one| number(one).is_some()).count();
+            let numbers = all.iter().filter(|stored| number(stored).is_some()).count();
             if numbers != 0 && numbers != all.len() {
-                let why =
+                let reason =
                     "cannot choose the greatest value: some values are numbers and others are not";
-                return Err(Problem::new(P::WrongStatus, why));
+                return Err(Problem::new(P::WrongStatus, reason));
             }
             let greatest = all.iter().max_by(|a, b| {
                 let numbers = number(a).partial_cmp(&number(b));
@@ -490,15 +490,15 @@ impl Rule {
             return Ok((*greatest.expect("there are several")).clone());
         }
         let mut list: Vec<String> = Vec::new();
-        for one in all {
+        for stored in all {
             let no_text = |_| {
                 Problem::bad_request("a value is not text, so it cannot be put in a JSON array")
             };
-            let text = std::str::from_utf8(&one.bytes).map_err(no_text)?;
+            let text = std::str::from_utf8(&stored.bytes).map_err(no_text)?;
             // What is JSON stays as it is written.
             let items = serde_json::from_str::<Vec<&RawValue>>(text);
-            let is_json = one.content_type.starts_with("application/json") || items.is_ok();
-            let whole = match serde_json::from_str::<&RawValue>(text) {
+            let is_json = stored.content_type.starts_with("application/json") || items.is_ok();
+            let encoded = match serde_json::from_str::<&RawValue>(text) {
                 Ok(json) if is_json => json.get().to_owned(),
                 _ => serde_json::Value::from(text).to_string(),
             };
@@ -510,8 +510,8 @@ impl Rule {
                         }
                     }
                 }
-                _ if self == Rule::Union && list.contains(&whole) => {}
-                _ => list.push(whole),
+                _ if self == Rule::Union && list.contains(&encoded) => {}
+                _ => list.push(encoded),
             }
         }
         Ok(Stored {
@@ -539,15 +539,18 @@ pub struct RecordedReply {
     pub added: u64,
 }
 
-async fn record(asked: RequestContext<'_>, request: RecordRequest) -> HandlerResult<RecordedReply> {
+async fn record(
+    context: RequestContext<'_>,
+    request: RecordRequest,
+) -> HandlerResult<RecordedReply> {
     let RecordRequest { log, events } = request;
-    let carried = asked
+    let proposed = context
         .propose::<Clocks>(&Command::Record { log, events })
         .await?;
-    let Outcome::Recorded(added) = carried.outcome.map_err(to_problem)? else {
+    let Outcome::Recorded(added) = proposed.outcome.map_err(to_problem)? else {
         unreachable!("recording events returns a count");
     };
-    Ok(Answer::from(RecordedReply { added }).replayed(carried.replayed))
+    Ok(TypedResponse::from(RecordedReply { added }).replayed(proposed.replayed))
 }
 
 /// A request for a page of a log.
@@ -578,7 +581,7 @@ pub struct EventsReply {
     pub next: Option<String>,
 }
 
-async fn list(asked: RequestContext<'_>, request: EventsRequest) -> HandlerResult<EventsReply> {
+async fn list(context: RequestContext<'_>, request: EventsRequest) -> HandlerResult<EventsReply> {
     let page = ListRequest {
         limit: request.limit,
         cursor: request.cursor,
@@ -587,14 +590,16 @@ async fn list(asked: RequestContext<'_>, request: EventsRequest) -> HandlerResul
     let read = move |reader: Reader<'_>, from: Option<EventPosition>, limit| {
         events::list(reader, &request.log, from.map(|from| from.0), limit)
     };
-    let position = |event: &Event| EventPosition(Place::of(event));
-    let found = asked.list(&page, events::MAX_PAGE, read, position).await?;
+    let position = |event: &Event| EventPosition(LogPosition::of(event));
+    let found = context
+        .list(&page, events::MAX_PAGE, read, position)
+        .await?;
     let (events, next) = found;
     let reply = EventsReply {
         events,
         next: next.clone(),
     };
-    Ok(Answer::from(reply).then(next))
+    Ok(TypedResponse::from(reply).then(next))
 }
 
 /// Formats the events in ShiViz's default input format.
@@ -626,21 +631,21 @@ pub struct OrderReply {
     pub order: String,
 }
 
-async fn order(asked: RequestContext<'_>, request: OrderRequest) -> HandlerResult<OrderReply> {
-    let first = event(&asked, &request.log, &request.first).await?;
-    let second = event(&asked, &request.log, &request.second).await?;
+async fn order(context: RequestContext<'_>, request: OrderRequest) -> HandlerResult<OrderReply> {
+    let first = event(&context, &request.log, &request.first).await?;
+    let second = event(&context, &request.log, &request.second).await?;
     let order = match first.clock.partial_cmp(&second.clock) {
         Some(std::cmp::Ordering::Less) => "before",
         Some(std::cmp::Ordering::Greater) => "after",
         Some(std::cmp::Ordering::Equal) => "same",
         None => "concurrent",
     };
-    Ok(Answer::from(OrderReply {
+    Ok(TypedResponse::from(OrderReply {
         order: order.to_owned(),
     }))
 }
 
-async fn event(asked: &RequestContext<'_>, log: &str, name: &str) -> Result<Event, Problem> {
+async fn event(context: &RequestContext<'_>, log: &str, name: &str) -> Result<Event, Problem> {
     let parts = name.rsplit_once(':');
     let parts = parts.and_then(|(host, number)| Some((host.to_owned(), number.parse().ok()?)));
     let (host, number): (String, u64) = parts.ok_or_else(|| {
@@ -650,7 +655,7 @@ async fn event(asked: &RequestContext<'_>, log: &str, name: &str) -> Result<Even
     })?;
     let log = log.to_owned();
     let read = move |reader: Reader<'_>| events::find(reader, &log, &host, number);
-    let found = asked
+    let found = context
         .backend
         .read_tables(Consistency::Linearizable, read)
         .await?;

@@ -239,7 +239,7 @@ mod tests {
 
         fn pending(&mut self, key: &str, after: u64) -> Vec<Pending> {
             let later = self.journal[after as usize..].iter();
-            let pending = Vec::from_iter(later.filter(|one| one.entry.key == key).cloned());
+            let pending = Vec::from_iter(later.filter(|entry| entry.entry.key == key).cloned());
             self.applied += pending.len();
             pending
         }

@@ -130,7 +130,7 @@ impl Keys {
         if context.iter().all(|(actor, _)| *actor == 0) || self.journal.is_active().await {
             return Ok(());
         }
-        Err(self.backend.not_carried_out(CallError::NotUpgraded))
+        Err(self.backend.not_applied(CallError::NotUpgraded))
     }
 
     /// Returns the quorum of the read that precedes a write. One that needs a majority fails there, without an effect, if there is none.

@@ -20,8 +20,8 @@ use holdfast_api::{
     call::json_reply,
     http_date, percent_decode,
     table::{
-        Access, Answering, BodyLimit, Call, Content, Effect, Head, Operation, Path, Reply,
-        RequestBody, Run,
+        Access, BodyLimit, Call, Content, Effect, Head, Operation, Path, Reply, RequestBody,
+        ResponseFuture, Run,
     },
 };
 use holdfast_causality::{Clock, token};
@@ -148,7 +148,7 @@ const fn operation(method: Method, has_body: bool, run: Run) -> Operation {
 }
 
 /// Runs a handler within the request's `timeout`.
-fn timed<'a, F>(call: Call<'a>, handler: fn(Call<'a>) -> F) -> Answering<'a>
+fn timed<'a, F>(call: Call<'a>, handler: fn(Call<'a>) -> F) -> ResponseFuture<'a>
 where
     F: Future<Output = Result<Response<ReplyBody>, Problem>> + Send + 'a,
 {
@@ -324,17 +324,18 @@ async fn get(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         let builder = Response::builder().status(StatusCode::NOT_MODIFIED);
         return Ok(response(builder, ""));
     }
-    Ok(answer(&call, &name, &found))
+    Ok(respond(&call, &name, &found))
 }
 
 /// Returns only the sibling with this tag, if any, with the key's full context.
-fn sibling(all: &Values, wanted: &str) -> Values {
-    let mut one = Values::default();
+fn sibling(all: &Values, requested_tag: &str) -> Values {
+    let mut selected = Values::default();
     let mut values = all.values().iter();
-    if let Some((dot, value)) = values.find(|(dot, _)| format!("{:x}", tag(*dot)) == wanted) {
-        one.put(*dot, &all.context(), value.clone());
+    if let Some((dot, value)) = values.find(|(dot, _)| format!("{:x}", tag(*dot)) == requested_tag)
+    {
+        selected.put(*dot, &all.context(), value.clone());
     }
-    one
+    selected
 }
 
 fn first_failed<'p>(all: &'p [Precondition], current: &Values) -> Option<&'p Precondition> {
@@ -352,11 +353,11 @@ fn is_unmodified(headers: &http::HeaderMap, current: &Values) -> bool {
 }
 
 /// Builds the response for a single value, for siblings, or for a missing key.
-fn answer(call: &Call<'_>, name: &str, found: &Values) -> Response<ReplyBody> {
+fn respond(call: &Call<'_>, name: &str, found: &Values) -> Response<ReplyBody> {
     let all: Vec<_> = found
         .values()
         .iter()
-        .map(|(dot, one)| (format!("{:x}", tag(*dot)), one))
+        .map(|(dot, stored)| (format!("{:x}", tag(*dot)), stored))
         .collect();
     let context = token::encode(name.as_bytes(), &found.context());
     let builder = Response::builder().header(VCLOCK, BASE64.encode(context));
@@ -489,7 +490,7 @@ async fn write(
 
 async fn put(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let (name, bytes) = (name(&call)?, call.read_body().await?);
-    let given = &call.head.headers;
+    let request_headers = &call.head.headers;
     let mut query = Query::parse(call.head.uri.query())?;
     let returns = query.switch("returnbody")?;
     let options = Options::take(&call, &mut query).await?;
@@ -497,39 +498,41 @@ async fn put(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     if let Some(identity) = call.identity.as_ref().filter(|_| returns) {
         identity.check(READS)?;
     }
-    let content_type = given
+    let content_type = request_headers
         .get(header::CONTENT_TYPE)
         .and_then(|value| value.to_str().ok());
     let content_type =
         content_type.ok_or_else(|| Problem::bad_request("the Content-Type header is required"))?;
-    let kept = given.iter().filter(|(name, _)| options::is_stored(name));
+    let stored_headers = request_headers
+        .iter()
+        .filter(|(name, _)| options::is_stored(name));
     let value = Stored {
         bytes: bytes.to_vec(),
         content_type: content_type.to_owned(),
-        headers: kept
+        headers: stored_headers
             .map(|(name, value)| (name.to_string(), value.as_bytes().to_vec()))
             .collect(),
         written_at: 0,
     };
     let read = Keys::of(call.parts).read_before(options.write);
-    let mut context = options::vclock(given, &VCLOCK, &name)?.unwrap_or_default();
+    let mut context = options::vclock(request_headers, &VCLOCK, &name)?.unwrap_or_default();
     if !options.allows_siblings {
         context.merge(&found(&call, &name, read, &options).await?.context());
     }
 
     write(&call, &name, (context, Some(value)), &options).await?;
-    let mut answered = match returns {
-        true => answer(&call, &name, &found(&call, &name, read, &options).await?),
+    let mut response = match returns {
+        true => respond(&call, &name, &found(&call, &name, read, &options).await?),
         false => response(Response::builder().status(StatusCode::NO_CONTENT), ""),
     };
     if parts(&call)?.1.is_none() {
-        *answered.status_mut() = StatusCode::CREATED;
+        *response.status_mut() = StatusCode::CREATED;
         let key = name.rsplit('/').next().unwrap_or_default();
         let location = format!("{}/{key}", call.head.uri.path());
         let location = location.parse().expect("a path is ASCII");
-        answered.headers_mut().insert(header::LOCATION, location);
+        response.headers_mut().insert(header::LOCATION, location);
     }
-    Ok(answered)
+    Ok(response)
 }
 
 /// Deletes the values that the client has read, or all current values if it sends no context. An unconditional delete that names no

@@ -49,23 +49,23 @@ fn a_write_replaces_what_its_author_has_read() {
         "old contexts cover nothing new"
     );
     // A value that nobody has read stays, also when its neighbour's author writes again.
-    let told = put(&["list", "one"]);
-    assert!(told.contains("context"), "{told}");
+    let output = put(&["list", "one"]);
+    assert!(output.contains("context"), "{output}");
     let (_, first) = get(&engine, "list");
     assert!(!put(&["list", "two"]).contains("context"));
-    let told = engine.out(&["clocks", "delete", "list", "--context", &first]);
+    let output = engine.out(&["clocks", "delete", "list", "--context", &first]);
     assert!(
-        !told.contains("context"),
-        "it would cover a value that nobody has read: {told}"
+        !output.contains("context"),
+        "it would cover a value that nobody has read: {output}"
     );
     put(&["bytes", "/w==", "--is-base64"]);
     put(&["bytes", "1.10"]);
-    let refused = engine.refused(&["clocks", "resolve", "bytes", "keep_all"]);
-    assert!(refused.1.contains("not text"), "{refused:?}");
-    let refused = engine.refused(&["clocks", "resolve", "bytes", "greatest"]);
+    let rejected = engine.run_failing(&["clocks", "resolve", "bytes", "keep_all"]);
+    assert!(rejected.1.contains("not text"), "{rejected:?}");
+    let rejected = engine.run_failing(&["clocks", "resolve", "bytes", "greatest"]);
     assert!(
-        refused.1.contains("cannot choose the greatest"),
-        "{refused:?}"
+        rejected.1.contains("cannot choose the greatest"),
+        "{rejected:?}"
     );
     put(&["prices", "1.10"]);
     put(&["prices", "007"]);
@@ -79,24 +79,24 @@ fn a_write_replaces_what_its_author_has_read() {
         "--content-type",
         "text/plain\r\nX: 1",
     ];
-    assert!(engine.refused(&forged).1.contains("content_type"));
+    assert!(engine.run_failing(&forged).1.contains("content_type"));
     put(&["a/b", "with a slash"]);
     assert_eq!(get(&engine, "a/b").0, "with a slash\n");
-    for (key, context, told) in [
+    for (key, context, output) in [
         ("other", &*context, "of another key"),
         ("cart", &context[1..], "corrupt"),
         ("cart", "", "corrupt"),
     ] {
-        let refused = engine.refused(&["clocks", "put", key, "x", "--context", context]);
+        let rejected = engine.run_failing(&["clocks", "put", key, "x", "--context", context]);
         assert!(
-            refused.0 == Some(1) && refused.1.contains(told),
-            "{refused:?}"
+            rejected.0 == Some(1) && rejected.1.contains(output),
+            "{rejected:?}"
         );
     }
 }
 
 #[test]
-fn events_are_told_after_their_causes() {
+fn events_are_listed_after_their_causes() {
     let Some(engine) = Engine::start("clocks-events") else {
         return;
     };
@@ -115,10 +115,10 @@ fn events_are_told_after_their_causes() {
         ("web:2", "db:1", "concurrent"),
         ("db:1", "db:1", "same"),
     ] {
-        let told = engine.out(&["clocks", "order", "demo", first, second]);
-        assert_eq!(told, format!("order    {order}\n"), "{first} {second}");
+        let output = engine.out(&["clocks", "order", "demo", first, second]);
+        assert_eq!(output, format!("order    {order}\n"), "{first} {second}");
     }
-    for (event, told) in [
+    for (event, output) in [
         (
             r#"{"host":"db","clock":{"db":"1"},"text":"x"}"#,
             "events[0].clock",
@@ -137,8 +137,8 @@ fn events_are_told_after_their_causes() {
             "2^63",
         ),
     ] {
-        let refused = engine.refused(&[&record[..], &[event]].concat());
-        assert!(refused.1.contains(told), "{refused:?}");
+        let rejected = engine.run_failing(&[&record[..], &[event]].concat());
+        assert!(rejected.1.contains(output), "{rejected:?}");
     }
 }
 
@@ -418,9 +418,13 @@ fn small_quorums_work_in_a_minority_and_merge_later() {
         5
     );
 
-    let refused = send(far, "DELETE /buckets/shop/keys/sold", "");
-    assert_eq!(refused.status, 400, "the bucket's default");
-    assert!(refused.text().contains("`w=quorum`"), "{}", refused.text());
+    let rejected = send(far, "DELETE /buckets/shop/keys/sold", "");
+    assert_eq!(rejected.status, 400, "the bucket's default");
+    assert!(
+        rejected.text().contains("`w=quorum`"),
+        "{}",
+        rejected.text()
+    );
 
     // The other node has copies of everything that this one has acknowledged.
     nodes[0].kill();

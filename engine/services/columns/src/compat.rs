@@ -1,5 +1,9 @@
 //! Deprecated aliases for released names.
 
+use crate::api::TableReply;
+use crate::delta::Mark;
+use crate::delta::Published;
+
 pub(crate) mod clickhouse_aliases {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `ClickHouseServer`")]
@@ -10,4 +14,12 @@ pub(crate) mod postgres_aliases {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `PostgresServer`")]
     pub use crate::postgres::PostgresServer as Door;
+}
+
+impl Published {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `retained_query`")]
+    pub fn kept_query(table: &TableReply, mark: &Mark) -> String {
+        Self::retained_query(table, mark)
+    }
 }

@@ -32,9 +32,9 @@ use tokio::sync::{Semaphore, mpsc};
 pub(crate) const READS: Scope = Scope::new("columns:read");
 pub(crate) const WRITES: Scope = Scope::new("columns:write");
 /// The maximum size of an upload chunk in one command.
-const PIECE_BYTES: usize = 1 << 20;
+const CHUNK_BYTES: usize = 1 << 20;
 /// An upper bound on the size of an upload command without its data.
-const PIECE_OVERHEAD: usize = 64;
+const CHUNK_OVERHEAD: usize = 64;
 /// The maximum number of concurrent jobs. Others wait.
 const JOBS: usize = 16;
 /// The number of permits in `busy`, which exceeds any possible number of sessions.
@@ -292,19 +292,19 @@ impl Columns {
         admitted.map_err(error_of)
     }
 
-    fn piece_bytes(&self) -> usize {
-        PIECE_BYTES.min(self.options.command_bytes - PIECE_OVERHEAD)
+    fn chunk_bytes(&self) -> usize {
+        CHUNK_BYTES.min(self.options.command_bytes - CHUNK_OVERHEAD)
     }
 
     /// Proposes an upload chunk, with retries. Chunks are idempotent, and invisible until their transaction commits.
-    async fn send(&self, piece: &Command) -> Result<()> {
-        let mut sent = self.propose(piece).await;
+    async fn send(&self, chunk: &Command) -> Result<()> {
+        let mut sent = self.propose(chunk).await;
         for _ in 0..3 {
             if sent
                 .as_ref()
                 .is_err_and(|error| error.kind == ErrorKind::Unknown)
             {
-                sent = self.propose(piece).await;
+                sent = self.propose(chunk).await;
             }
         }
         sent.map(drop).map_err(|error| match error.kind {
@@ -325,7 +325,7 @@ impl Columns {
         for end in ends {
             while offset < *end {
                 let (spool, length) =
-                    (spool.clone(), (end - offset).min(self.piece_bytes() as u64));
+                    (spool.clone(), (end - offset).min(self.chunk_bytes() as u64));
                 let bytes = self
                     .host()
                     .blocking(move |disk| spool.read(disk, offset, length as usize))
@@ -356,15 +356,15 @@ impl Columns {
 
     pub(crate) async fn commit(&self, transaction: Transaction) -> Result<Done> {
         let bytes = postcard::to_stdvec(&transaction).expect("transactions encode");
-        if bytes.len() <= self.piece_bytes() {
+        if bytes.len() <= self.chunk_bytes() {
             return self.propose(&Command::Commit(transaction)).await;
         }
         let upload = self.draw();
-        for (number, piece) in bytes.chunks(self.piece_bytes()).enumerate() {
+        for (number, chunk) in bytes.chunks(self.chunk_bytes()).enumerate() {
             self.send(&Command::Upload {
                 upload,
-                offset: (number * self.piece_bytes()) as u64,
-                bytes: piece.to_vec(),
+                offset: (number * self.chunk_bytes()) as u64,
+                bytes: chunk.to_vec(),
                 ends_file: false,
             })
             .await?;

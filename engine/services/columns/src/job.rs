@@ -118,10 +118,10 @@ impl Columns {
     }
 
     pub(crate) async fn report(&self, failure: Option<SegmentsError>) {
-        if let Some(damage @ SegmentsError::Damaged { .. }) = failure {
+        if let Some(corruption @ SegmentsError::Damaged { .. }) = failure {
             // The state machine records the corruption, so that the file is fetched from another member.
             let _ = self
-                .with_store(Consistency::Stale, |_, _| Err::<(), _>(damage))
+                .with_store(Consistency::Stale, |_, _| Err::<(), _>(corruption))
                 .await;
         }
     }

@@ -11,7 +11,6 @@
 
 mod access;
 mod activity;
-mod answer;
 pub mod api;
 mod catalog;
 pub mod clickhouse;
@@ -20,8 +19,8 @@ mod config;
 #[deprecated(note = "it rewrites a whole table after a deletion; use `publish`")]
 pub mod delta;
 mod handle;
+mod in_process;
 mod input;
-mod inside;
 mod job;
 mod launch;
 mod machine;
@@ -30,6 +29,7 @@ mod output;
 pub mod postgres;
 pub mod publish;
 mod query_files;
+mod response;
 mod session;
 mod spool;
 

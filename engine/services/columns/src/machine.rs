@@ -4,7 +4,7 @@ use bytes::Bytes;
 use holdfast_columnar::{DiskFiles, Store, StoreOptions};
 use holdfast_host::{Disk, UnixTime};
 use holdfast_replica::{DiskCommand, DiskMachineError, SegmentFiles, SegmentMachine};
-use holdfast_segments::{Segments, SegmentsError, Version, noted_damage};
+use holdfast_segments::{Segments, SegmentsError, Version, marked_corrupt};
 use std::{path::Path, sync::Arc};
 use tokio::sync::watch;
 
@@ -18,7 +18,7 @@ pub struct Tables {
     pub store: Store,
     files: SegmentFiles,
     /// The version that is being sent to another replica.
-    held: Option<Version>,
+    pinned: Option<Version>,
     changed: watch::Sender<()>,
 }
 
@@ -35,7 +35,7 @@ impl Tables {
             mends: options.mends,
             damage: Arc::default(),
         };
-        let noted = noted_damage(disk, &files.directory)?.filter(|_| files.mends);
+        let noted = marked_corrupt(disk, &files.directory)?.filter(|_| files.mends);
         let mut store = Store::open(disk, options)?;
         let used = store.segments().current();
         match noted.filter(|file| {
@@ -50,7 +50,7 @@ impl Tables {
             None => Ok(Tables {
                 store,
                 files,
-                held: None,
+                pinned: None,
                 changed: watch::Sender::new(()),
             }),
         }
@@ -77,7 +77,7 @@ impl SegmentMachine for Tables {
     }
 
     fn segments(&mut self) -> (&mut Segments, &mut Option<Version>) {
-        (self.store.segments(), &mut self.held)
+        (self.store.segments(), &mut self.pinned)
     }
 
     fn cached_bytes(&self) -> usize {

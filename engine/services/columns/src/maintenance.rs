@@ -14,7 +14,7 @@ use holdfast_replica::{
 use std::{path::PathBuf, time::Duration};
 
 /// The minimum interval between runs, which coalesces bursts of changes.
-const CALM: Duration = Duration::from_millis(500);
+const MIN_INTERVAL: Duration = Duration::from_millis(500);
 /// The retry delay after a failure, and the polling interval while work is pending.
 const PAUSE: Duration = Duration::from_secs(10);
 /// The store is saved if that frees at least this many bytes.
@@ -124,7 +124,7 @@ impl Columns {
                 next_row_expiry: 0,
             };
             Schedule::on_every_node("columns-maintenance", PAUSE)
-                .woken_by(due, CALM)
+                .woken_by(due, MIN_INTERVAL)
                 .run(columns.host(), &replica, &mut task)
                 .await;
         })

@@ -28,7 +28,7 @@ pub(crate) struct Spool {
     stored: u64,
     has_file: bool,
     memory: Vec<u8>,
-    most: u64,
+    max_bytes: u64,
     hash: Box<Xxh3>,
     background_tasks: mpsc::UnboundedSender<BackgroundTask>,
 }
@@ -55,7 +55,7 @@ impl Spool {
             stored: 0,
             has_file: false,
             memory: Vec::new(),
-            most: columns.options.upload_bytes,
+            max_bytes: columns.options.upload_bytes,
             hash: Box::default(),
             background_tasks: columns.background_tasks.clone(),
         }
@@ -64,20 +64,24 @@ impl Spool {
     /// Creates a spool that only the free disk space limits.
     pub fn unlimited(columns: &Columns) -> Spool {
         let mut spool = Spool::new(columns);
-        spool.most = u64::MAX;
+        spool.max_bytes = u64::MAX;
         spool
     }
 
     /// Spools the body of a request.
     pub async fn of_body(columns: &Columns, call: &mut Call<'_>) -> Result<Spool> {
         let mut spool = Spool::new(columns);
-        while let Some(piece) = call
+        while let Some(chunk) = call
             .body
-            .piece(columns.host(), spool.most, call.backend.limits.body_timeout)
+            .next_chunk(
+                columns.host(),
+                spool.max_bytes,
+                call.backend.limits.body_timeout,
+            )
             .await
             .map_err(error_of)?
         {
-            spool = spool.with(columns, &piece).await?;
+            spool = spool.with(columns, &chunk).await?;
         }
         Ok(spool)
     }
@@ -92,8 +96,8 @@ impl Spool {
     }
 
     fn hold(&mut self, bytes: &[u8]) -> Result<()> {
-        if self.len() + bytes.len() as u64 > self.most {
-            return Err(ErrorKind::Limit.because(format!("the data of one statement exceeds {} bytes (columns.upload_bytes); split it into smaller batches", self.most)));
+        if self.len() + bytes.len() as u64 > self.max_bytes {
+            return Err(ErrorKind::Limit.because(format!("the data of one statement exceeds {} bytes (columns.upload_bytes); split it into smaller batches", self.max_bytes)));
         }
         self.hash.update(bytes);
         self.memory.extend_from_slice(bytes);
@@ -145,7 +149,7 @@ impl Spool {
     }
 
     fn read_into(&self, disk: &mut dyn Disk, offset: u64, bytes: &mut [u8]) -> io::Result<()> {
-        let (stored, held) =
+        let (stored, buffered) =
             bytes.split_at_mut(self.stored.saturating_sub(offset).min(bytes.len() as u64) as usize);
         if !stored.is_empty() {
             let file = disk.open(&self.path, OpenMode::Read)?;
@@ -153,9 +157,9 @@ impl Spool {
             disk.close(file);
             read?;
         }
-        if !held.is_empty() {
-            held.copy_from_slice(
-                &self.memory[offset.saturating_sub(self.stored) as usize..][..held.len()],
+        if !buffered.is_empty() {
+            buffered.copy_from_slice(
+                &self.memory[offset.saturating_sub(self.stored) as usize..][..buffered.len()],
             );
         }
         Ok(())
@@ -198,8 +202,8 @@ impl Read for SpoolReader<'_, '_> {
 }
 
 impl Seek for SpoolReader<'_, '_> {
-    fn seek(&mut self, place: SeekFrom) -> io::Result<u64> {
-        let at = match place {
+    fn seek(&mut self, position: SeekFrom) -> io::Result<u64> {
+        let at = match position {
             SeekFrom::Start(offset) => self.start.checked_add(offset),
             SeekFrom::End(offset) => self.spool.len().checked_add_signed(offset),
             SeekFrom::Current(offset) => self.at.checked_add_signed(offset),

@@ -92,7 +92,7 @@ impl CrawlHandle {
         renders: Option<bool>,
     ) -> Result<Proposed<Done>, Problem> {
         let upgraded = self.backend.tables.require(ExtendedCrawls::SINCE).await;
-        upgraded.map_err(|error| self.backend.not_carried_out(error))?;
+        upgraded.map_err(|error| self.backend.not_applied(error))?;
         let command = ExtendedCommand::Run { command, renders };
         self.propose_to::<ExtendedCrawls>(caller, &command).await
     }

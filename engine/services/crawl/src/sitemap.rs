@@ -22,7 +22,7 @@ const PAGES: i64 = 1000;
 /// The minimum interval between rebuilds of a running job's sitemap.
 const REFRESH: Duration = Duration::from_secs(10);
 /// The maximum number of sitemaps that a node caches in memory.
-const KEPT: usize = 16;
+const MAX_CACHED: usize = 16;
 
 /// The files of a sitemap.
 #[derive(Debug)]
@@ -44,13 +44,13 @@ struct Listed {
 
 /// A cursor over a job's pages.
 #[derive(Clone, Debug)]
-struct Place {
+struct PageCursor {
     job: i64,
     origin: String,
     after: String,
 }
 
-impl Place {
+impl PageCursor {
     /// Reads the next pages in URL order.
     fn read(&self, reader: Reader<'_>) -> Result<Vec<Listed>, SqlError> {
         let sql = "SELECT u.url, p.page, p.facts FROM crawl_urls u CROSS JOIN crawl_pages p ON p.id = u.page \
@@ -84,7 +84,7 @@ pub fn of_job<'a>(
 ) -> BoxFuture<'a, Result<Sitemap, Problem>> {
     Box::pin(async move {
         let job = find_job(tables, id).await?;
-        let read = |place: Place| read_tables(tables, move |reader| place.read(reader));
+        let read = |cursor: PageCursor| read_tables(tables, move |reader| cursor.read(reader));
         build(host, &job, base, gzip, &BTreeSet::new(), read).await
     })
 }
@@ -113,7 +113,7 @@ pub fn of_standalone_job<'a>(
         }
 
         let orphans = host.blocking(move |_| graph.orphans()).await;
-        let read = |place: Place| read_tables(tables, move |reader| place.read(reader));
+        let read = |cursor: PageCursor| read_tables(tables, move |reader| cursor.read(reader));
         build(host, &job, base, gzip, &orphans, read).await
     })
 }
@@ -140,11 +140,11 @@ async fn build<F: Future<Output = Result<Vec<Listed>, Problem>>>(
     base: Option<Url>,
     gzip: Gzip,
     orphans: &BTreeSet<u64>,
-    read: impl Fn(Place) -> F,
+    read: impl Fn(PageCursor) -> F,
 ) -> Result<Sitemap, Problem> {
     let base = base.or_else(|| Url::parse(origin(&job.home)).ok());
     let base = base.ok_or_else(|| Problem::bad_request("cannot determine the job's site"))?;
-    let start = Place {
+    let start = PageCursor {
         job: job.number,
         origin: origin(base.as_str()).to_owned(),
         after: String::new(),
@@ -152,9 +152,9 @@ async fn build<F: Future<Output = Result<Vec<Listed>, Problem>>>(
     let is_page = |listed: &Listed| {
         !orphans::is_list(&listed.facts) && !orphans.contains(&url_hash(&listed.url))
     };
-    let (mut survey, mut place) = (Survey::default(), start.clone());
-    while let pages @ [.., last] = &read(place.clone()).await?[..] {
-        place.after.clone_from(&last.url);
+    let (mut survey, mut cursor) = (Survey::default(), start.clone());
+    while let pages @ [.., last] = &read(cursor.clone()).await?[..] {
+        cursor.after.clone_from(&last.url);
         pages
             .iter()
             .filter(|listed| is_page(listed))
@@ -162,13 +162,13 @@ async fn build<F: Future<Output = Result<Vec<Listed>, Problem>>>(
     }
     let news = job.told.options.news.clone();
     let ranked = host.blocking(move |_| survey.rank(news)).await;
-    let (mut writer, mut files, mut place) = (Writer::new(&base, gzip), Vec::new(), start);
+    let (mut writer, mut files, mut cursor) = (Writer::new(&base, gzip), Vec::new(), start);
     let pack =
         |file: File| host.blocking(move |_| (file.name.clone(), Bytes::from(file.into_bytes())));
     loop {
-        let pages = read(place.clone()).await?;
+        let pages = read(cursor.clone()).await?;
         let Some(last) = pages.last() else { break };
-        place.after.clone_from(&last.url);
+        cursor.after.clone_from(&last.url);
         for Listed { url, page, facts } in pages.into_iter().filter(is_page) {
             match ranked.listing(url.clone(), facts) {
                 Ok(mut listing) => {
@@ -183,7 +183,7 @@ async fn build<F: Future<Output = Result<Vec<Listed>, Problem>>>(
                         files.push(pack(file).await);
                     }
                 }
-                Err(why) => writer.omit(why, &url),
+                Err(reason) => writer.omit(reason, &url),
             }
         }
     }
@@ -200,9 +200,9 @@ async fn build<F: Future<Output = Result<Vec<Listed>, Problem>>>(
 
 /// A node's cache of sitemaps, keyed by job and base. Only one is built at a time.
 #[derive(Default)]
-pub(crate) struct Published(Mutex<BTreeMap<(i64, Option<Url>), Made>>);
+pub(crate) struct Published(Mutex<BTreeMap<(i64, Option<Url>), CachedSitemap>>);
 
-struct Made {
+struct CachedSitemap {
     version: u64,
     at: Moment,
     sitemap: Arc<Sitemap>,
@@ -219,26 +219,27 @@ impl Published {
         let (host, key) = (&handle.backend.host, (job.number, base));
         let mut all = self.0.lock().await;
         let is_running = job.told.status == crate::Status::Running;
-        let holds = |made: &&Made| {
-            made.version == job.version || (is_running && host.now().since(made.at) < REFRESH)
+        let holds = |cached: &&CachedSitemap| {
+            cached.version == job.version || (is_running && host.now().since(cached.at) < REFRESH)
         };
-        if let Some(made) = all.get(&key).filter(holds) {
-            return Ok(made.sitemap.clone());
+        if let Some(cached) = all.get(&key).filter(holds) {
+            return Ok(cached.sitemap.clone());
         }
-        let read = |place: Place| handle.read(Consistency::Stale, move |reader| place.read(reader));
+        let read =
+            |cursor: PageCursor| handle.read(Consistency::Stale, move |reader| cursor.read(reader));
         let orphans = BTreeSet::new();
         let sitemap = Arc::new(build(host, job, key.1.clone(), Gzip::Parts, &orphans, read).await?);
         all.insert(
             key,
-            Made {
+            CachedSitemap {
                 version: job.version,
                 at: host.now(),
                 sitemap: sitemap.clone(),
             },
         );
-        if all.len() > KEPT {
-            let oldest = all.values().map(|made| made.at).min();
-            all.retain(|_, made| Some(made.at) != oldest);
+        if all.len() > MAX_CACHED {
+            let oldest = all.values().map(|cached| cached.at).min();
+            all.retain(|_, cached| Some(cached.at) != oldest);
         }
         Ok(sitemap)
     }

@@ -25,7 +25,7 @@ fn run(cases: &str, nodes: &[Engine], data: Option<PathBuf>) {
             "{} {} {}",
             node.port,
             node.process(),
-            node.folder().display()
+            node.data_dir().display()
         )
     };
     let output = Command::new(PathBuf::from(home).join("bin/python3"))

@@ -74,8 +74,8 @@ impl DiscoverySection {
                     .to_owned(),
             );
         }
-        let (least, most) = (Duration::from_secs(1), Duration::from_secs(2 * 3_600));
-        if !(least..=most).contains(&self.interval) {
+        let (min, max) = (Duration::from_secs(1), Duration::from_secs(2 * 3_600));
+        if !(min..=max).contains(&self.interval) {
             return Some(format!(
                 "discovery.interval is {}; it must be from 1s to 2h, because DHT items expire after 2h",
                 format_duration(self.interval)
@@ -86,7 +86,7 @@ impl DiscoverySection {
                 "discovery.timeout must be greater than zero and at most one day".to_owned(),
             );
         }
-        let told = [
+        let advertised = [
             (
                 "advertise_peer",
                 &self.advertise_peer,
@@ -100,8 +100,9 @@ impl DiscoverySection {
                 node.listen,
             ),
         ];
-        told.into_iter()
-            .find_map(|(key, told, listens, address)| match told {
+        advertised
+            .into_iter()
+            .find_map(|(key, advertised, listens, address)| match advertised {
                 Some(text) => (!is_address(text))
                     .then(|| format!("discovery.{key} must be `host:port`, not `{text}`")),
                 None => self.fault_of_address(key, listens, address),
@@ -109,8 +110,8 @@ impl DiscoverySection {
     }
 
     fn fault_of_address(&self, key: &str, listens: &str, address: SocketAddr) -> Option<String> {
-        let is_told = self.key_file.is_some() && address.ip().is_unspecified();
-        is_told.then(|| {
+        let is_unspecified = self.key_file.is_some() && address.ip().is_unspecified();
+        is_unspecified.then(|| {
             format!(
                 "node.{listens} is {address}, which cannot be advertised as this node's address: set discovery.{key}"
             )

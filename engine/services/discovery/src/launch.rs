@@ -4,7 +4,7 @@ use crate::{DiscoveryConfig, Keeper, KeeperParts, SERVICE, secret_of};
 use holdfast_api::launch::{
     LaunchError, Launcher, Manifest, NodeSettings, Setup, StartContext, Step,
 };
-use holdfast_cluster::{folder::roster_file, groups::Starter};
+use holdfast_cluster::{data_dir::roster_file, groups::Starter};
 use holdfast_peers::DhtHandle;
 
 #[doc(hidden)]

@@ -35,9 +35,9 @@
 pub mod api;
 mod config;
 mod handlers;
-mod keeper;
 mod launch;
 mod lifecycle;
+mod publisher;
 mod resolve;
 mod table;
 
@@ -46,13 +46,13 @@ pub use holdfast_peers::cluster::{
     Addresses, ClusterKey, ClusterSecret, ItemName, LookError, MAX_MEMBERS, MalformedClusterKey,
     Roster, RosterError, SignError, SignedRoster, Unusable, is_address, seed_digits,
 };
-pub use keeper::{DiscoveryHandle, DiscoveryState, RoundError};
 pub use launch::MANIFEST;
+pub use publisher::{DiscoveryHandle, DiscoveryState, RoundError};
 pub use resolve::DiscoveryError;
 pub use table::SERVICE;
 
 // Used by the node's wiring.
 #[doc(hidden)]
 pub use config::DiscoveryConfig;
-pub use keeper::{Keeper, KeeperParts};
+pub use publisher::{Keeper, KeeperParts};
 pub use resolve::{dht_mutant, find_members, secret_of};

@@ -5,7 +5,7 @@ use crate::config::DiscoveryConfig;
 use holdfast_cluster::{
     Mutant,
     config::ConfigError,
-    folder::{self, FolderError},
+    data_dir::{self, DataDirError},
 };
 use holdfast_host::{Host, read_file};
 use holdfast_peers::{
@@ -46,7 +46,7 @@ pub enum DiscoveryError {
     },
     /// The data directory cannot be read.
     #[error(transparent)]
-    Folder(#[from] FolderError),
+    Folder(#[from] DataDirError),
     /// The DHT client failed to start.
     #[error(transparent)]
     Dht(#[from] holdfast_peers::StartError),
@@ -59,7 +59,7 @@ pub enum DiscoveryError {
         /// The timeout that elapsed.
         patience: Duration,
         /// The error of the last attempt.
-        last: Refused,
+        last: ResolveError,
     },
     /// The discovered members form an invalid configuration.
     #[error("the members found through the DHT are invalid: {0}")]
@@ -68,7 +68,7 @@ pub enum DiscoveryError {
 
 /// The reason why a lookup yielded no acceptable member list.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Refused {
+pub enum ResolveError {
     /// No lookup has completed yet.
     #[error("the DHT did not respond")]
     NoAnswer,
@@ -133,24 +133,24 @@ pub async fn find_members(
     let secret = secret_of(host, config).await?;
     let key = key_of(config, secret.as_ref())?;
     let name = ItemName::new(key, config.base.cluster.identity());
-    let (folder, file_name) = (config.base.node.data.clone(), name.clone());
+    let (directory, file_name) = (config.base.node.data.clone(), name.clone());
     let looked = host.blocking(move |disk| {
-        let members = folder::members_of(disk, &folder)?;
-        let saved = load(disk, &folder::roster_file(&folder), &file_name);
-        Ok::<_, FolderError>((members, saved))
+        let members = data_dir::members_of(disk, &directory)?;
+        let saved = load(disk, &data_dir::roster_file(&directory), &file_name);
+        Ok::<_, DataDirError>((members, saved))
     });
     let (members, saved) = looked.await?;
-    let judge = Judge {
+    let validator = RosterValidator {
         node: config.base.node.id,
         has_data: members.is_some(),
         seen: saved.as_ref().map(SignedRoster::sequence),
     };
-    let known = saved.and_then(|saved| judge.judge(&saved).ok());
+    let known = saved.and_then(|saved| validator.validate(&saved).ok());
     let peers = match known {
-        Some(peers) if judge.has_data => peers,
+        Some(peers) if validator.has_data => peers,
         // The cluster was bootstrapped as a single node: the replicated log has the addresses of later members.
         _ if members.is_some_and(|members| members == [config.base.node.id]) => return Ok(None),
-        _ => find(host, config, &name, &judge, mutant).await?,
+        _ => find(host, config, &name, &validator, mutant).await?,
     };
     tracing::info!(members = ?peers, "members found through the DHT");
     Ok(Some(peers))
@@ -188,8 +188,11 @@ pub(super) fn key_of(
 ) -> Result<ClusterKey, DiscoveryError> {
     let found = secret.map(ClusterSecret::public);
     match (config.discovery.key, found) {
-        (Some(told), Some(found)) if told != found => Err(DiscoveryError::OtherKey { told, found }),
-        (told, found) => Ok(told.or(found).expect("discovery is on")),
+        (Some(configured), Some(found)) if configured != found => Err(DiscoveryError::OtherKey {
+            told: configured,
+            found,
+        }),
+        (configured, found) => Ok(configured.or(found).expect("discovery is on")),
     }
 }
 
@@ -199,16 +202,16 @@ async fn find(
     host: &Host,
     config: &DiscoveryConfig<'_>,
     name: &ItemName,
-    judge: &Judge,
+    validator: &RosterValidator,
     mutant: Option<Mutant>,
 ) -> Result<BTreeMap<u64, String>, DiscoveryError> {
     let timeout = config.discovery.patience;
     let mut settings = visitor(config);
     settings.config.mutant = dht_mutant(mutant);
     let dht = Dht::start(host, settings).await?;
-    let mut last = Refused::NoAnswer;
-    let asking = ask(host, &dht, name, judge, &mut last);
-    let found = host.timeout(timeout, asking).await;
+    let mut last = ResolveError::NoAnswer;
+    let lookup = poll_members(host, &dht, name, validator, &mut last);
+    let found = host.timeout(timeout, lookup).await;
     dht.shutdown().await;
     found.map_err(|_| DiscoveryError::NotFound {
         patience: timeout,
@@ -238,27 +241,27 @@ fn visitor(config: &DiscoveryConfig<'_>) -> Settings {
     settings
 }
 
-async fn ask(
+async fn poll_members(
     host: &Host,
     dht: &DhtHandle,
     name: &ItemName,
-    judge: &Judge,
-    last: &mut Refused,
+    validator: &RosterValidator,
+    last: &mut ResolveError,
 ) -> BTreeMap<u64, String> {
     let mut pause = LOOK_AGAIN.0;
     loop {
-        let found = look(dht, name).await.map_err(Refused::Look);
-        match found.and_then(|found| judge.judge(&found)) {
+        let found = look(dht, name).await.map_err(ResolveError::Look);
+        match found.and_then(|found| validator.validate(&found)) {
             Ok(peers) => return peers,
-            Err(refused) => {
-                let is_new = *last != refused;
+            Err(error) => {
+                let is_new = *last != error;
                 if is_new {
                     tracing::warn!(
-                        item = %name.target(), reason = %refused,
+                        item = %name.target(), reason = %error,
                         "no members found through the DHT yet; the initial members of a cluster must list each other with --peer"
                     );
                 }
-                *last = refused;
+                *last = error;
             }
         }
         host.sleep(pause).await;
@@ -268,7 +271,7 @@ async fn ask(
 
 /// Decides whether a node accepts a list as its members.
 #[derive(Clone, Debug)]
-struct Judge {
+struct RosterValidator {
     node: u64,
     /// Whether a data directory exists. If so, only addresses are taken from the list: the members are in the
     /// replicated log.
@@ -277,29 +280,29 @@ struct Judge {
     seen: Option<i64>,
 }
 
-impl Judge {
-    fn judge(&self, found: &SignedRoster) -> Result<BTreeMap<u64, String>, Refused> {
+impl RosterValidator {
+    fn validate(&self, found: &SignedRoster) -> Result<BTreeMap<u64, String>, ResolveError> {
         if let Some(seen) = self.seen.filter(|seen| *seen > found.sequence()) {
             let found = found.sequence();
-            return Err(Refused::Older { found, seen });
+            return Err(ResolveError::Older { found, seen });
         }
         self.members_of(found.roster())
     }
 
-    fn members_of(&self, roster: &Roster) -> Result<BTreeMap<u64, String>, Refused> {
+    fn members_of(&self, roster: &Roster) -> Result<BTreeMap<u64, String>, ResolveError> {
         let listed = || roster.members().keys().copied().collect();
         match self.has_data {
             _ if !roster.members().contains_key(&self.node) => {
                 let (found, node) = (listed(), self.node);
-                return Err(Refused::NotListed { found, node });
+                return Err(ResolveError::NotListed { found, node });
             }
             // An existing single-node cluster may continue, but discovery never creates one.
-            false if roster.members().len() == 1 => return Err(Refused::Alone),
+            false if roster.members().len() == 1 => return Err(ResolveError::Alone),
             _ => {}
         }
         let address = |(&member, addresses): (&u64, &super::Addresses)| {
             let peer = addresses.peer.clone();
-            Ok((member, peer.ok_or(Refused::NoAddress { member })?))
+            Ok((member, peer.ok_or(ResolveError::NoAddress { member })?))
         };
         roster.members().iter().map(address).collect()
     }
@@ -310,9 +313,9 @@ pub(super) async fn save(host: &Host, file: &Path, signed: &SignedRoster) {
     let (file, bytes) = (file.to_owned(), signed.to_file());
     let shown = file.display().to_string();
     let written = host.blocking(move |disk| {
-        let folder = file.parent().unwrap_or(Path::new("."));
+        let directory = file.parent().unwrap_or(Path::new("."));
         let name = file.file_name().and_then(|name| name.to_str());
-        holdfast_host::write_durably(disk, folder, name.unwrap_or("roster"), &bytes)
+        holdfast_host::write_durably(disk, directory, name.unwrap_or("roster"), &bytes)
     });
     if let Err(error) = written.await {
         tracing::warn!(file = shown, %error, "cannot save the discovered member list");
@@ -338,38 +341,41 @@ mod tests {
 
     #[test]
     fn a_list_makes_nobody_a_cluster_of_his_own() {
-        let fresh = Judge {
+        let fresh = RosterValidator {
             node: 1,
             has_data: false,
             seen: None,
         };
-        let peers = fresh.judge(&signed(5, &[1, 2, 3])).expect("taken");
+        let peers = fresh.validate(&signed(5, &[1, 2, 3])).expect("taken");
         assert_eq!(peers.keys().copied().collect::<Vec<_>>(), [1, 2, 3]);
         assert_eq!(peers[&2], "10.0.0.2:7481");
-        assert_eq!(fresh.judge(&signed(5, &[1])), Err(Refused::Alone));
-        let not_listed = fresh.judge(&signed(5, &[2, 3]));
+        assert_eq!(fresh.validate(&signed(5, &[1])), Err(ResolveError::Alone));
+        let not_listed = fresh.validate(&signed(5, &[2, 3]));
         assert!(matches!(
             not_listed,
-            Err(Refused::NotListed { node: 1, .. })
+            Err(ResolveError::NotListed { node: 1, .. })
         ));
-        let no_address = fresh.judge(&signed(5, &[1, 9]));
-        assert_eq!(no_address, Err(Refused::NoAddress { member: 9 }));
+        let no_address = fresh.validate(&signed(5, &[1, 9]));
+        assert_eq!(no_address, Err(ResolveError::NoAddress { member: 9 }));
 
-        let settled = Judge {
+        let settled = RosterValidator {
             has_data: true,
             seen: Some(6),
             ..fresh
         };
         assert_eq!(
-            settled.judge(&signed(5, &[1, 2, 3])),
-            Err(Refused::Older { found: 5, seen: 6 })
+            settled.validate(&signed(5, &[1, 2, 3])),
+            Err(ResolveError::Older { found: 5, seen: 6 })
         );
-        assert!(settled.judge(&signed(6, &[1, 2, 3])).is_ok());
+        assert!(settled.validate(&signed(6, &[1, 2, 3])).is_ok());
         for others in [&[1, 2][..], &[1, 2, 3, 4], &[1]] {
-            let found = settled.judge(&signed(7, others));
+            let found = settled.validate(&signed(7, others));
             assert!(found.is_ok(), "members come and go: {others:?}");
         }
-        let removed = settled.judge(&signed(7, &[2, 3]));
-        assert!(matches!(removed, Err(Refused::NotListed { node: 1, .. })));
+        let removed = settled.validate(&signed(7, &[2, 3]));
+        assert!(matches!(
+            removed,
+            Err(ResolveError::NotListed { node: 1, .. })
+        ));
     }
 }

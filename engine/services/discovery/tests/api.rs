@@ -62,7 +62,7 @@ fn name() -> ItemName {
     ItemName::new(key, ClusterSection::default().identity())
 }
 
-fn alone() -> TestNode {
+fn single_node() -> TestNode {
     TestNode::with_services(|base| {
         base.node.peer_listen.set_port(free_ports(1)[0]);
         base.cluster.peers = [(base.node.id, base.node.peer_listen.to_string())].into();
@@ -83,7 +83,7 @@ fn a_node_without_discovery_says_so() {
 
 #[test]
 fn what_is_no_list_of_the_members_is_not_taken_and_not_overwritten() {
-    let node = alone();
+    let node = single_node();
     let network = network(&node);
     let published = node.post("/v1/dht/cluster", "{}").expect_json();
     assert_eq!(published["target"], json!(name().target()), "{published}");
@@ -103,9 +103,9 @@ fn what_is_no_list_of_the_members_is_not_taken_and_not_overwritten() {
         let item = NewItem::signed(&SEED, salt.as_bytes(), sequence + 1, value.into(), None);
         let put = network.put(3, item.expect("an item"));
         assert!(node.runtime.block_on(put).expect("it ends").stored() >= 8);
-        let refused = node.post("/v1/dht/cluster", "{}");
-        refused.expect_problem(409, "wrong-status");
-        let detail = String::from_utf8_lossy(&refused.body).into_owned();
+        let response = node.post("/v1/dht/cluster", "{}");
+        response.expect_problem(409, "wrong-status");
+        let detail = String::from_utf8_lossy(&response.body).into_owned();
         assert!(detail.contains(reason), "{detail}");
         // What was right before stays so.
         let state = node.get("/v1/dht/cluster").expect_json();
@@ -154,30 +154,30 @@ fn two_writers_do_not_undo_each_other() {
             services
         })
     };
-    let one = start(1, None);
-    let seed = one.get("/v1/dht").expect_json()["families"][0]["address"].clone();
+    let first = start(1, None);
+    let seed = first.get("/v1/dht").expect_json()["families"][0]["address"].clone();
     let two = start(2, seed.as_str().map(str::to_owned));
-    let _network = network(&one);
+    let _network = network(&first);
     wait_for("the second knows others", || {
         two.get("/v1/dht").json()["families"][0]["good"].as_u64() >= Some(4)
     });
-    let client = |answer: &Value, at: usize| answer["members"][at].get("client").cloned();
+    let client = |response: &Value, at: usize| response["members"][at].get("client").cloned();
     for _ in 0..5 {
         thread::scope(|scope| {
-            for node in [&one, &two] {
+            for node in [&first, &two] {
                 scope.spawn(move || node.post("/v1/dht/cluster?replace", "{}").expect_json());
             }
         });
         // Where there is nothing yet there is nothing to compare with, and the one may have come in the place of the
         // other: who was written over sees it when he looks again, as he does by himself a minute later.
-        for node in [&one, &two] {
+        for node in [&first, &two] {
             node.post("/v1/dht/cluster", "{}").expect_json();
         }
-        for node in [&one, &two] {
+        for node in [&first, &two] {
             let seen = node.post("/v1/dht/cluster", "{}").expect_json();
             assert_eq!(
                 client(&seen, 0),
-                Some(json!(one.address.to_string())),
+                Some(json!(first.address.to_string())),
                 "{seen}"
             );
             assert_eq!(

@@ -172,7 +172,7 @@ pub(crate) async fn issue(
             break key;
         }
         if !rooms.journal().is_active().await {
-            return Err(backend.not_carried_out(CallError::NotUpgraded));
+            return Err(backend.not_applied(CallError::NotUpgraded));
         }
         let mut secret = [0; 32];
         backend.host.rng("document-secret").fill_bytes(&mut secret);
@@ -180,7 +180,7 @@ pub(crate) async fn issue(
             .tables
             .propose::<Extended>(None, &ExtendedCommand::CreateSecret(secret))
             .await;
-        proposed.map_err(|error| backend.not_carried_out(error))?;
+        proposed.map_err(|error| backend.not_applied(error))?;
     };
 
     let origin = Origin {

@@ -20,19 +20,19 @@ use crate::{
     generation,
     journal::JournalWrites,
     lifecycle::Lifecycle,
-    load::{AS_VALUES, DECODED, Loaded, Wanted},
+    load::{AS_VALUES, DECODED, DocumentRequest, Loaded},
     session,
     store::{self, Listed},
 };
 use holdfast_api::{
-    Answer, Consistency, HandlerResult, Problem, ProblemKind as P, ReplyBody, RequestContext,
-    Scope,
+    Consistency, HandlerResult, Problem, ProblemKind as P, ReplyBody, RequestContext, Scope,
+    TypedResponse,
     backend::{COMMAND, READ},
     call::json_response,
     launch::Manifest,
     operations,
     page::{ListRequest, Position},
-    table::{Answering, Call, Operation, Parameter, Path, Reply, Service, joined},
+    table::{Call, Operation, Parameter, Path, Reply, ResponseFuture, Service, joined},
     time, typed, typed_paths, wants_socket,
 };
 use holdfast_journal::{Merge, Merger, Quorum};
@@ -134,7 +134,7 @@ operations! {
             "List documents, or edit them with a Hocuspocus provider over WebSocket",
             "A page of documents.",
         )
-        .refusing(&[&[P::InvalidCursor], READ])
+        .with_errors(&[&[P::InvalidCursor], READ])
         .by(list_or_edit)
         .verb("list", &[]),
         header: "NAME\tBYTES\tCHANGED",
@@ -148,7 +148,7 @@ operations! {
             "Get a document, or edit it with a Yjs client over WebSocket",
             "The document's content.",
         )
-        .refusing(&[&[P::NotFound], READ])
+        .with_errors(&[&[P::NotFound], READ])
         .by(get_or_edit)
         .verb("get", &[]),
         show: show_get;
@@ -163,7 +163,7 @@ operations! {
             Reply::nothing("The changes are stored."),
         )
         .with_body::<Self>("The changes.")
-        .refusing(&[&[P::QuotaReached], COMMAND, READ])
+        .with_errors(&[&[P::QuotaReached], COMMAND, READ])
         .taking(&[Parameter::IDEMPOTENCY_KEY, Quorum::PARAMETER])
         .by(|call| {
             let handler = |ctx, request, quorum| Box::pin(edit(ctx, request, quorum)) as _;
@@ -181,14 +181,14 @@ operations! {
             "Delete a document",
             Reply::nothing("The document was deleted."),
         )
-        .refusing(&[&[P::NotFound], COMMAND])
+        .with_errors(&[&[P::NotFound], COMMAND])
         .verb("delete", &[]),
         show: |()| "deleted\n".to_owned();
 }
 
-async fn list(asked: RequestContext<'_>, request: ListRequest) -> HandlerResult<DocumentsReply> {
+async fn list(context: RequestContext<'_>, request: ListRequest) -> HandlerResult<DocumentsReply> {
     let prefixes = Vec::from_iter(
-        asked
+        context
             .identity
             .prefixes(READS)
             .into_iter()
@@ -202,25 +202,25 @@ async fn list(asked: RequestContext<'_>, request: ListRequest) -> HandlerResult<
         store::list_within(reader, &prefixes, &after, limit)
     };
     let position = |last: &Listed| After(last.name.clone());
-    let found = asked
+    let found = context
         .list(&request, store::MAX_DOCUMENTS, read, position)
         .await?;
-    let info = |one: Listed| DocumentInfo {
-        name: one.name,
-        bytes: one.bytes,
-        changed_at: time::format(one.changed_at),
+    let info = |document: Listed| DocumentInfo {
+        name: document.name,
+        bytes: document.bytes,
+        changed_at: time::format(document.changed_at),
     };
     let reply = DocumentsReply {
         documents: found.0.into_iter().map(info).collect(),
         next: found.1.clone(),
     };
-    Ok(Answer::from(reply).then(found.1))
+    Ok(TypedResponse::from(reply).then(found.1))
 }
 
 fn show_list(reply: &DocumentsReply) -> String {
-    let row = |one: &DocumentInfo| {
-        let name = in_one_line(&one.name);
-        format!("{name}\t{}\t{}\n", one.bytes, one.changed_at)
+    let row = |document: &DocumentInfo| {
+        let name = in_one_line(&document.name);
+        format!("{name}\t{}\t{}\n", document.bytes, document.changed_at)
     };
     reply.documents.iter().map(row).collect()
 }
@@ -257,7 +257,7 @@ async fn load<'a>(
         consistency,
         version,
     } = request;
-    Wanted {
+    DocumentRequest {
         name,
         version,
         consistency,
@@ -266,16 +266,19 @@ async fn load<'a>(
     .await
 }
 
-async fn get(asked: RequestContext<'_>, request: GetRequest) -> HandlerResult<DocumentReply> {
-    let content = content::of(load(&asked, request, AS_VALUES).await?.document());
+async fn get(context: RequestContext<'_>, request: GetRequest) -> HandlerResult<DocumentReply> {
+    let content = content::of(load(&context, request, AS_VALUES).await?.document());
     Ok(DocumentReply { content }.into())
 }
 
 /// Like [`get`], but writes the response without building a [`DocumentReply`], which can be a hundred times larger.
 async fn get_as_text(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-    let (asked, request) = typed::decode_request::<Get>(&mut call).await?;
+    let (context, request) = typed::decode_request::<Get>(&mut call).await?;
     let mut json = br#"{"content":"#.to_vec();
-    content::write(load(&asked, request, DECODED).await?.document(), &mut json);
+    content::write(
+        load(&context, request, DECODED).await?.document(),
+        &mut json,
+    );
     json.push(b'}');
     Ok(json_response(json))
 }
@@ -288,7 +291,7 @@ fn show_get(reply: &DocumentReply) -> String {
     }
 }
 
-fn get_or_edit(call: Call<'_>) -> Answering<'_> {
+fn get_or_edit(call: Call<'_>) -> ResponseFuture<'_> {
     if !wants_socket(&call.head.headers) {
         return Box::pin(get_as_text(call));
     }
@@ -298,7 +301,7 @@ fn get_or_edit(call: Call<'_>) -> Answering<'_> {
     })
 }
 
-fn list_or_edit(call: Call<'_>) -> Answering<'_> {
+fn list_or_edit(call: Call<'_>) -> ResponseFuture<'_> {
     if wants_socket(&call.head.headers) {
         return Box::pin(session::upgrade(call, None));
     }
@@ -341,7 +344,7 @@ async fn edit(ctx: RequestContext<'_>, request: EditRequest, quorum: Quorum) -> 
         only_remove,
     };
     let is_replayed = crate::edit::edit(&ctx, &request.name, quorum, changes).await?;
-    Ok(Answer::from(()).replayed(is_replayed))
+    Ok(TypedResponse::from(()).replayed(is_replayed))
 }
 
 /// A request to delete a document.
@@ -361,13 +364,13 @@ async fn delete(
         Ok(()) | Err(CallError::NotUpgraded) => {}
         // The delete itself has not been proposed, whatever became of that command.
         Err(error) => {
-            let detail = ctx.backend.not_carried_out(error).detail;
+            let detail = ctx.backend.not_applied(error).detail;
             return Err(Problem::new(P::Unavailable, detail));
         }
     }
-    let carried = ctx.propose::<Documents>(&Command::Delete { name }).await?;
-    carried.outcome.map_err(to_problem)?;
-    Ok(Answer::from(()).replayed(carried.replayed))
+    let proposed = ctx.propose::<Documents>(&Command::Delete { name }).await?;
+    proposed.outcome.map_err(to_problem)?;
+    Ok(TypedResponse::from(()).replayed(proposed.replayed))
 }
 
 /// Replaces control characters in a name, so that it cannot break a table's rows or columns.

@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, time::Duration};
 /// The inactivity timeout after which a client is considered offline.
 const GONE_AFTER: Duration = Duration::from_secs(30);
 /// The maximum number of clients tracked at once.
-const MAX_PEOPLE: usize = 10_000;
+const MAX_CLIENTS: usize = 10_000;
 const NOBODY: &str = "null";
 
 /// The connection ID used for clients of other nodes.
@@ -19,18 +19,18 @@ const SERVICE: &str = "documents";
 
 /// A gossip message with the awareness states of a document's clients.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Told {
+pub struct AwarenessGossip {
     /// The document.
     pub document: String,
     /// An awareness update for the sending node's clients. `None` requests the states of all other nodes' clients.
     pub people: Option<Vec<u8>>,
 }
 
-impl Told {
+impl AwarenessGossip {
     /// Decodes a gossip message. Returns `None` if it is for another service.
-    pub fn read(gossip: &[u8]) -> Option<Told> {
-        let (service, told) = postcard::from_bytes::<(String, Told)>(gossip).ok()?;
-        (service == SERVICE).then_some(told)
+    pub fn read(gossip: &[u8]) -> Option<AwarenessGossip> {
+        let (service, message) = postcard::from_bytes::<(String, AwarenessGossip)>(gossip).ok()?;
+        (service == SERVICE).then_some(message)
     }
 
     /// Encodes the message for gossip.
@@ -42,13 +42,13 @@ impl Told {
 
 /// The ephemeral states that clients share, such as names and cursors.
 #[derive(Default)]
-pub struct Awareness(BTreeMap<u64, Person>);
+pub struct Awareness(BTreeMap<u64, ClientState>);
 
-struct Person {
+struct ClientState {
     clock: u64,
     /// JSON; `null` once the client is offline.
     state: String,
-    heard: Moment,
+    last_seen: Moment,
     /// The connection on which the state arrived.
     connection: u64,
 }
@@ -67,31 +67,31 @@ impl Awareness {
             let (client, clock) = (reader.number()?, reader.number()?);
             let state = reader.text()?;
             let is_new = match self.0.get(&client) {
-                None => self.0.len() < MAX_PEOPLE,
+                None => self.0.len() < MAX_CLIENTS,
                 Some(known) => {
                     let has_gone = state == NOBODY && known.state != NOBODY;
                     clock > known.clock || clock == known.clock && has_gone
                 }
             };
             if is_new {
-                let person = Person {
+                let entry = ClientState {
                     clock,
                     state: state.to_owned(),
-                    heard: now,
+                    last_seen: now,
                     connection,
                 };
-                self.0.insert(client, person);
+                self.0.insert(client, entry);
                 new.push(client);
             }
         }
         reader.end()?;
-        Ok(self.tell(new))
+        Ok(self.encode(new))
     }
 
     /// Encodes the states of all online clients.
     pub fn all(&self) -> Option<Vec<u8>> {
-        let here = self.0.iter().filter(|(_, person)| person.state != NOBODY);
-        self.tell(here.map(|(client, _)| *client).collect())
+        let online = self.0.iter().filter(|(_, entry)| entry.state != NOBODY);
+        self.encode(online.map(|(client, _)| *client).collect())
     }
 
     /// Encodes the states of this node's online clients.
@@ -99,38 +99,38 @@ impl Awareness {
         let near = self
             .0
             .iter()
-            .filter(|(_, person)| person.state != NOBODY && person.connection != ELSEWHERE);
-        self.tell(near.map(|(client, _)| *client).collect())
+            .filter(|(_, entry)| entry.state != NOBODY && entry.connection != ELSEWHERE);
+        self.encode(near.map(|(client, _)| *client).collect())
     }
 
     /// Marks the clients of `connection`, and those that timed out, as offline. Returns the update to broadcast.
     pub fn leave(&mut self, now: Moment, connection: Option<u64>) -> Option<Vec<u8>> {
         let mut gone = Vec::new();
-        for (client, person) in &mut self.0 {
+        for (client, entry) in &mut self.0 {
             let is_over =
-                now.since(person.heard) > GONE_AFTER || Some(person.connection) == connection;
-            if is_over && person.state != NOBODY {
-                person.state = NOBODY.to_owned();
-                person.heard = now;
+                now.since(entry.last_seen) > GONE_AFTER || Some(entry.connection) == connection;
+            if is_over && entry.state != NOBODY {
+                entry.state = NOBODY.to_owned();
+                entry.last_seen = now;
                 gone.push(*client);
             }
         }
-        let message = self.tell(gone);
+        let message = self.encode(gone);
         // Keep their clocks for a while, so that a stale update cannot bring them back.
-        self.0.retain(|_, person| {
-            person.state != NOBODY || now.since(person.heard) <= GONE_AFTER * 2
+        self.0.retain(|_, entry| {
+            entry.state != NOBODY || now.since(entry.last_seen) <= GONE_AFTER * 2
         });
         message
     }
 
-    fn tell(&self, clients: Vec<u64>) -> Option<Vec<u8>> {
+    fn encode(&self, clients: Vec<u64>) -> Option<Vec<u8>> {
         let mut out = Vec::new();
         put_number(&mut out, clients.len() as u64);
         for client in &clients {
-            let person = &self.0[client];
+            let entry = &self.0[client];
             put_number(&mut out, *client);
-            put_number(&mut out, person.clock);
-            put_buffer(&mut out, person.state.as_bytes());
+            put_number(&mut out, entry.clock);
+            put_buffer(&mut out, entry.state.as_bytes());
         }
         (!clients.is_empty()).then_some(out)
     }
@@ -140,7 +140,7 @@ impl Awareness {
 mod tests {
     use super::*;
 
-    fn says(client: u64, clock: u64, state: &str) -> Vec<u8> {
+    fn encode_state(client: u64, clock: u64, state: &str) -> Vec<u8> {
         let mut out = vec![1];
         put_number(&mut out, client);
         put_number(&mut out, clock);
@@ -149,44 +149,44 @@ mod tests {
     }
 
     #[test]
-    fn only_news_are_told() {
+    fn only_changes_are_broadcast() {
         let at = |seconds: u64| Moment::from_nanos(seconds * 1_000_000_000);
         let mut all = Awareness::default();
-        let here = says(7, 1, "{}");
-        assert_eq!(all.take_in(&here, at(0), 1), Ok(Some(here.clone())));
-        assert_eq!(all.take_in(&here, at(1), 2), Ok(None), "the same again");
-        assert_eq!(all.all(), Some(here.clone()));
+        let online = encode_state(7, 1, "{}");
+        assert_eq!(all.take_in(&online, at(0), 1), Ok(Some(online.clone())));
+        assert_eq!(all.take_in(&online, at(1), 2), Ok(None), "the same again");
+        assert_eq!(all.all(), Some(online.clone()));
         assert_eq!(all.leave(at(20), None), None);
         assert_eq!(
             all.leave(at(31), None),
-            Some(says(7, 1, "null")),
+            Some(encode_state(7, 1, "null")),
             "not heard of"
         );
-        assert_eq!(all.take_in(&here, at(32), 1), Ok(None), "old news");
-        let again = says(7, 2, "{}");
+        assert_eq!(all.take_in(&online, at(32), 1), Ok(None), "old news");
+        let again = encode_state(7, 2, "{}");
         assert_eq!(all.take_in(&again, at(33), 3), Ok(Some(again)));
         assert_eq!(
             all.leave(at(34), Some(3)),
-            Some(says(7, 2, "null")),
+            Some(encode_state(7, 2, "null")),
             "its connection"
         );
         assert_eq!(all.all(), None);
     }
 
     #[test]
-    fn a_node_tells_others_only_of_its_own_people() {
+    fn a_node_gossips_only_about_its_own_clients() {
         let now = Moment::from_nanos(0);
         let mut all = Awareness::default();
-        let (near, far) = (says(7, 1, "{}"), says(8, 1, "{}"));
+        let (near, far) = (encode_state(7, 1, "{}"), encode_state(8, 1, "{}"));
         assert_eq!(all.take_in(&far, now, ELSEWHERE), Ok(Some(far)));
         assert_eq!(all.near(), None);
         assert_eq!(all.take_in(&near, now, 1), Ok(Some(near.clone())));
-        let told = Told {
+        let message = AwarenessGossip {
             document: "notes".to_owned(),
             people: all.near(),
         };
-        assert_eq!(told.people, Some(near));
-        assert_eq!(Told::read(&told.write()), Some(told));
-        assert_eq!(Told::read(b"\x05other"), None);
+        assert_eq!(message.people, Some(near));
+        assert_eq!(AwarenessGossip::read(&message.write()), Some(message));
+        assert_eq!(AwarenessGossip::read(b"\x05other"), None);
     }
 }

@@ -1,4 +1,4 @@
-use holdfast_crdt::{Any, Edit, EditError, MAX_DEPTH, Marks, Place, Shape, Wins, is_node};
+use holdfast_crdt::{Any, Edit, EditError, MAX_DEPTH, Marks, Shape, TypeRef, Wins, is_node};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
@@ -117,7 +117,7 @@ pub enum Change {
         /// The new parent, or `null` for the root.
         #[serde(
             default,
-            deserialize_with = "given",
+            deserialize_with = "deserialize_some",
             skip_serializing_if = "Option::is_none"
         )]
         under: Option<Option<String>>,
@@ -127,7 +127,7 @@ pub enum Change {
         /// The node's value.
         #[serde(
             default,
-            deserialize_with = "given",
+            deserialize_with = "deserialize_some",
             skip_serializing_if = "Option::is_none"
         )]
         value: Option<Value>,
@@ -142,7 +142,9 @@ pub enum Change {
 }
 
 /// Deserializes a field for which `null` differs from a missing value.
-fn given<'a, T: Deserialize<'a>, D: Deserializer<'a>>(field: D) -> Result<Option<T>, D::Error> {
+fn deserialize_some<'a, T: Deserialize<'a>, D: Deserializer<'a>>(
+    field: D,
+) -> Result<Option<T>, D::Error> {
     T::deserialize(field).map(Some)
 }
 
@@ -213,48 +215,48 @@ impl Change {
             ));
         }
 
-        let (name, made) = match self {
+        let (name, result) = match self {
             Change::Write {
                 to,
                 at,
                 text,
                 marks,
             } => {
-                let (place, end) = seek(edit, to, Some(Shape::Text))?;
+                let (target, end) = seek(edit, to, Some(Shape::Text))?;
                 let at = at.unwrap_or(end);
-                let made = match marks {
-                    None => edit.write(&place, at, text),
-                    Some(marks) => edit.write_marked(&place, at, text, marks),
+                let result = match marks {
+                    None => edit.write(&target, at, text),
+                    Some(marks) => edit.write_marked(&target, at, text, marks),
                 };
-                (to, made)
+                (to, result)
             }
             Change::Insert { to, at, values } if values.iter().any(is_node) => {
-                let (place, end) = seek(edit, to, None)?;
+                let (target, end) = seek(edit, to, None)?;
                 for (value, offset) in values.iter().zip(0..) {
                     let at = at.unwrap_or(end).saturating_add(offset);
-                    edit.push_node(&place, at, value)
+                    edit.push_node(&target, at, value)
                         .map_err(|error| error.to_string())?;
                 }
                 return Ok(());
             }
             Change::Insert { to, at, values } => {
-                let (place, end) = seek(edit, to, Some(Shape::Array))?;
+                let (target, end) = seek(edit, to, Some(Shape::Array))?;
                 let values: Vec<Any> = values.iter().map(Any::from).collect();
-                (to, edit.push(&place, at.unwrap_or(end), &values))
+                (to, edit.push(&target, at.unwrap_or(end), &values))
             }
             Change::Delete { from, at, length } => {
-                let (place, _) = seek(edit, from, None)?;
-                (from, edit.delete(&place, *at, *length))
+                let (target, _) = seek(edit, from, None)?;
+                (from, edit.delete(&target, *at, *length))
             }
             Change::Set { of, key, value } => {
-                let (place, _) = seek(edit, of, Some(Shape::Map))?;
+                let (target, _) = seek(edit, of, Some(Shape::Map))?;
                 return edit
-                    .set_node(&place, key, value)
+                    .set_node(&target, key, value)
                     .map_err(|error| error.to_string());
             }
             Change::Unset { of, key } => {
-                let (place, _) = seek(edit, of, Some(Shape::Map))?;
-                (of, edit.unset(&place, key))
+                let (target, _) = seek(edit, of, Some(Shape::Map))?;
+                (of, edit.unset(&target, key))
             }
             Change::Count { counter, by } => (counter, edit.count(counter, *by)),
             Change::Turn { flag, on, strict } => {
@@ -284,12 +286,12 @@ impl Change {
                 at,
                 value,
             } => {
-                let placed = place(edit, r#in, id, under.as_ref(), *at, value.as_ref());
+                let placed = put_node(edit, r#in, id, under.as_ref(), *at, value.as_ref());
                 (r#in, placed)
             }
             Change::Prune { r#in, id } => (r#in, edit.prune(r#in, id)),
         };
-        made.map_err(|error| match error {
+        result.map_err(|error| match error {
             EditError::TooFar { length } => format!("out of range: `{name}` has length {length}"),
             error => error.to_string(),
         })
@@ -297,21 +299,21 @@ impl Change {
 }
 
 /// Returns the location and length of the named text, array or map. Fails if it has a different type.
-fn seek(edit: &Edit<'_>, name: &str, shape: Option<Shape<'_>>) -> Result<(Place, u32), String> {
+fn seek(edit: &Edit<'_>, name: &str, shape: Option<Shape<'_>>) -> Result<(TypeRef, u32), String> {
     if edit.document().shared(name).is_some() {
         return Err(format!(
             "`{name}` is reserved for counters, flags, registers, sets and trees: change them with `count`, `turn`, \
              `assign`, `add`, `remove`, `place` and `prune`"
         ));
     }
-    let nested = Place::parse_id(name).filter(|_| edit.document().shape_of(name).is_none());
-    let place = nested.unwrap_or_else(|| Place::from(name));
-    let known = edit.document().shape_at(&place);
-    if known.is_none() && matches!(place, Place::Unit(_)) {
+    let nested = TypeRef::parse_id(name).filter(|_| edit.document().shape_of(name).is_none());
+    let target = nested.unwrap_or_else(|| TypeRef::from(name));
+    let known = edit.document().shape_at(&target);
+    if known.is_none() && matches!(target, TypeRef::Unit(_)) {
         return Err(format!("node `{name}` not found"));
     }
     // Any nested type can have attributes, and so can a root that holds XML.
-    let has_attributes = matches!(place, Place::Unit(_)) || known == Some(Shape::XmlFragment);
+    let has_attributes = matches!(target, TypeRef::Unit(_)) || known == Some(Shape::XmlFragment);
     let is_attribute = shape == Some(Shape::Map) && has_attributes;
     if let (Some(known), Some(shape)) = (known, shape)
         && known != shape
@@ -323,12 +325,12 @@ fn seek(edit: &Edit<'_>, name: &str, shape: Option<Shape<'_>>) -> Result<(Place,
             "wrong type for `{name}`: expected {shape}, found {article} {known}"
         ));
     }
-    let length = edit.document().length(&place);
-    Ok((place, length))
+    let length = edit.document().length(&target);
+    Ok((target, length))
 }
 
 /// Creates or moves a tree node, or sets its value.
-fn place(
+fn put_node(
     edit: &mut Edit<'_>,
     tree: &str,
     id: &str,
@@ -339,7 +341,7 @@ fn place(
     let known = edit.parent(tree, id);
     if known.is_none() || under.is_some() || at.is_some() {
         let under = under.cloned().or(known).flatten();
-        edit.place(tree, id, under.as_deref(), at)?;
+        edit.move_node(tree, id, under.as_deref(), at)?;
     }
     value.map_or(Ok(()), |value| edit.label(tree, id, value))
 }

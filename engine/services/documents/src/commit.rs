@@ -137,7 +137,7 @@ impl Committer {
                 several => self.propose_batch(several).await,
             };
             // An edit that fails may have made some of its changes.
-            if outcome == Ok(Outcome::Applied) && staged.iter().all(|one| one.update.is_ok()) {
+            if outcome == Ok(Outcome::Applied) && staged.iter().all(|entry| entry.update.is_ok()) {
                 *lease = Some(cached);
             }
             drop(lease);
@@ -270,9 +270,9 @@ impl Committer {
     async fn propose_batch(&self, staged: &mut [Staged]) -> Result<Outcome, Problem> {
         let backend = self.rooms.backend();
         let mut batch = Batch::default();
-        for one in staged {
-            let caller = one.edit.caller.clone();
-            match self.command(one) {
+        for entry in staged {
+            let caller = entry.edit.caller.clone();
+            match self.command(entry) {
                 Some(EditCommand::OfGeneration(command)) => {
                     batch.push::<Lifecycle>(caller, &command)
                 }
@@ -286,7 +286,7 @@ impl Committer {
         match backend.tables.propose_batch(batch).await {
             Ok(true) => Ok(Outcome::Applied),
             Ok(false) => Ok(Outcome::Retry),
-            Err(error) => Err(backend.not_carried_out(error)),
+            Err(error) => Err(backend.not_applied(error)),
         }
     }
 

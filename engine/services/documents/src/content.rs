@@ -1,6 +1,6 @@
 //! Converts a document's content to JSON.
 
-use holdfast_crdt::{Any, Document, Held, Piece};
+use holdfast_crdt::{Any, Content, Document, Span};
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -20,7 +20,8 @@ pub fn of(document: &Document) -> Map<String, Value> {
 
 /// Returns whether a root is an empty text, array or XML fragment. The format does not record which of them it was.
 fn is_emptied(document: &Document, name: &str) -> bool {
-    document.shape_of(name).is_none() && document.read_escaped(name) == Some(Held::Text(Vec::new()))
+    document.shape_of(name).is_none()
+        && document.read_escaped(name) == Some(Content::Text(Vec::new()))
 }
 
 /// Returns the value of an emptied root, if its name is one of the default targets of a change.
@@ -43,7 +44,7 @@ pub(crate) fn write(document: &Document, out: &mut Vec<u8>) {
     });
     write_members(roots, out, |(name, value), out| match value {
         Some(value) => write_value(&value, out),
-        None => document.write_json(name, out, write_held),
+        None => document.write_json(name, out, write_content),
     });
 }
 
@@ -98,9 +99,9 @@ fn append_text(value: &Value, out: &mut String) {
     end_line(out);
 }
 
-fn write_held(held: &Held, out: &mut Vec<u8>) {
-    match held {
-        Held::Value(any) => write_any(any, out),
+fn write_content(content: &Content, out: &mut Vec<u8>) {
+    match content {
+        Content::Value(any) => write_any(any, out),
         other => write_value(&written(other), out),
     }
 }
@@ -151,36 +152,36 @@ fn write_value(value: &(impl Serialize + ?Sized), out: &mut Vec<u8>) {
     serde_json::to_writer(out, value).expect("values encode");
 }
 
-fn written(held: &Held) -> Value {
-    match held {
-        Held::Value(value) => value.to_json(),
-        Held::Map(members) => {
+fn written(content: &Content) -> Value {
+    match content {
+        Content::Value(value) => value.to_json(),
+        Content::Map(members) => {
             let members = members
                 .iter()
-                .map(|(key, held)| (key.clone(), written(held)));
+                .map(|(key, content)| (key.clone(), written(content)));
             Value::Object(members.collect())
         }
-        Held::Array(all) => all.iter().map(written).collect(),
-        Held::Xml(text) => Value::String(text.clone()),
-        Held::Document { guid, .. } => json!({"$document": guid}),
-        Held::Text(pieces) => match &pieces[..] {
+        Content::Array(all) => all.iter().map(written).collect(),
+        Content::Xml(text) => Value::String(text.clone()),
+        Content::Document { guid, .. } => json!({"$document": guid}),
+        Content::Text(spans) => match &spans[..] {
             [] => Value::String(String::new()),
             [
-                Piece {
-                    held: Held::Value(Any::Text(text)),
+                Span {
+                    held: Content::Value(Any::Text(text)),
                     marks,
                 },
             ] if marks.is_empty() => Value::String(text.clone()),
             // Rich text, in Quill's Delta format.
-            pieces => pieces.iter().map(piece).collect(),
+            spans => spans.iter().map(span_to_json).collect(),
         },
     }
 }
 
-fn piece(piece: &Piece) -> Value {
-    match piece.marks.is_empty() {
-        true => json!({"insert": written(&piece.held)}),
-        false => json!({"insert": written(&piece.held), "attributes": piece.marks}),
+fn span_to_json(span: &Span) -> Value {
+    match span.marks.is_empty() {
+        true => json!({"insert": written(&span.held)}),
+        false => json!({"insert": written(&span.held), "attributes": span.marks}),
     }
 }
 

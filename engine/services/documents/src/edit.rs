@@ -182,7 +182,7 @@ pub(crate) async fn import(
         }
         // The rule of earlier releases would drop the update when it is merged.
         let enabled = generation::enable(rooms).await;
-        enabled.map_err(|error| ctx.backend.not_carried_out(error))?;
+        enabled.map_err(|error| ctx.backend.not_applied(error))?;
     }
     if replica.check(rooms, update, &extent).await? {
         let accepted = replica.accept(rooms.journal(), update, user_of(&ctx.identity).as_deref());

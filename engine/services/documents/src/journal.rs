@@ -46,7 +46,7 @@ impl Merge for JournalWrites {
                 };
                 let proposed = backend.tables.propose::<Documents>(None, &command).await;
                 if let Err(rejection) = proposed
-                    .map_err(|error| backend.not_carried_out(error))?
+                    .map_err(|error| backend.not_applied(error))?
                     .outcome
                 {
                     tracing::warn!(document = name, %rejection, "document edits were rejected");

@@ -20,7 +20,7 @@ pub(crate) const AS_VALUES: u64 = 100;
 pub(crate) const COMPARED: u64 = 30;
 
 /// The document that a request needs.
-pub(crate) struct Wanted {
+pub(crate) struct DocumentRequest {
     pub name: String,
     /// `None` for the current state.
     pub version: Option<String>,
@@ -41,14 +41,14 @@ impl Loaded<'_> {
     }
 }
 
-impl Wanted {
+impl DocumentRequest {
     /// Loads the document, and reserves `factor` times its stored size.
     pub async fn load<'a>(
         self,
         ctx: &RequestContext<'a>,
         factor: u64,
     ) -> Result<Loaded<'a>, Problem> {
-        let Wanted {
+        let DocumentRequest {
             name,
             version,
             consistency,

@@ -6,7 +6,7 @@
 use crate::{
     DocumentsError, LifecycleMutant, Rooms, SERVICE_NAME,
     access::Access,
-    awareness::{Awareness, ELSEWHERE, Told},
+    awareness::{Awareness, AwarenessGossip, ELSEWHERE},
     member::{Dialect, Member},
     protocol::{
         AUTH, AWARENESS, Close, HEARTBEAT, Parts, QUERY_AWARENESS, READ_ONLY, SAVE_STATUS, STEP_1,
@@ -296,8 +296,8 @@ impl Room {
                 }
             }
             Event::Awareness(Some(states)) => {
-                let news = self.awareness.take_in(&states, self.host.now(), ELSEWHERE);
-                self.send_awareness(To::All, news.unwrap_or(None));
+                let changes = self.awareness.take_in(&states, self.host.now(), ELSEWHERE);
+                self.send_awareness(To::All, changes.unwrap_or(None));
             }
         }
     }
@@ -339,12 +339,12 @@ impl Room {
                 }
             },
             AWARENESS => {
-                if let Some(news) = self
-                    .awareness
-                    .take_in(reader.buffer()?, self.host.now(), id)?
+                if let Some(changes) =
+                    self.awareness
+                        .take_in(reader.buffer()?, self.host.now(), id)?
                 {
-                    self.send_awareness(To::All, Some(news.clone()));
-                    self.gossip(Some(news));
+                    self.send_awareness(To::All, Some(changes.clone()));
+                    self.gossip(Some(changes));
                 }
             }
             QUERY_AWARENESS => self.send_awareness(To::One(id), self.awareness.all()),
@@ -486,12 +486,12 @@ impl Room {
     }
 
     /// Sends an awareness update to other nodes or, given `None`, requests their states.
-    fn gossip(&self, people: Option<Vec<u8>>) {
-        let told = Told {
+    fn gossip(&self, states: Option<Vec<u8>>) {
+        let message = AwarenessGossip {
             document: self.replica.name.clone(),
-            people,
+            people: states,
         };
-        self.rooms.gossip().tell(&told.write());
+        self.rooms.gossip().broadcast(&message.write());
     }
 
     /// Expires silent clients, and keeps the connections alive. Returns the time.

@@ -2,13 +2,13 @@
 
 use crate::{
     LifecycleMutant, Mutant, SERVICE_NAME,
-    awareness::Told,
+    awareness::AwarenessGossip,
     cache::{Cache, MEMORY_FACTOR},
     commit::EditQueues,
     edit::new_author,
     journal::JournalWrites,
     room::{Event, Room},
-    store::{self, News},
+    store::{self, DocumentChange},
 };
 use bytes::Bytes;
 use holdfast_api::{
@@ -230,12 +230,12 @@ impl Rooms {
             let read = backend.read_tables(Consistency::Stale, move |reader| match position {
                 None => Ok((Vec::new(), (Vec::new(), store::last(reader)?), true)),
                 Some(after) => {
-                    let news = store::news(reader, after)?;
-                    let is_all = news.0.is_empty() || news.1 == store::last(reader)?;
-                    Ok((store::dropped_after(reader, after)?, news, is_all))
+                    let changes = store::changes_after(reader, after)?;
+                    let is_all = changes.0.is_empty() || changes.1 == store::last(reader)?;
+                    Ok((store::dropped_after(reader, after)?, changes, is_all))
                 }
             });
-            let Ok((mut stale, (news, end), is_all)) = read.await else {
+            let Ok((mut stale, (changes, end), is_all)) = read.await else {
                 backend.host.sleep(RETRY_DELAY).await;
                 continue;
             };
@@ -246,14 +246,14 @@ impl Rooms {
             } else if planted!(self.0.mutant.get().copied(), MergedNotTold) {
                 stale.clear();
             }
-            for (name, news) in stale
+            for (name, changes) in stale
                 .into_iter()
-                .map(|name| (name, News::Stale))
-                .chain(news)
+                .map(|name| (name, DocumentChange::Stale))
+                .chain(changes)
             {
-                let event = match news {
-                    News::Update(number, update) => Event::Stored(number, update),
-                    News::Stale => Event::Stale,
+                let event = match changes {
+                    DocumentChange::Update(number, update) => Event::Stored(number, update),
+                    DocumentChange::Stale => Event::Stale,
                 };
                 self.notify(&name, event).await;
             }
@@ -289,9 +289,13 @@ impl Rooms {
     /// Forwards awareness gossip from other nodes to the rooms.
     async fn forward_awareness(&self, mut gossip: broadcast::Receiver<Bytes>) {
         loop {
-            match gossip.recv().await.map(|message| Told::read(&message)) {
-                Ok(Some(told)) => {
-                    self.notify(&told.document, Event::Awareness(told.people))
+            match gossip
+                .recv()
+                .await
+                .map(|message| AwarenessGossip::read(&message))
+            {
+                Ok(Some(message)) => {
+                    self.notify(&message.document, Event::Awareness(message.people))
                         .await
                 }
                 // Clients resend their awareness state.

@@ -17,19 +17,19 @@ use std::{
 };
 
 /// A client that edits. It ends with its test, also when that fails.
-struct Person(Child);
+struct Editor(Child);
 
-impl Person {
+impl Editor {
     /// Starts one, and returns the lines that it prints.
-    fn start(command: &mut Command) -> (Person, impl FnMut() -> String) {
+    fn start(command: &mut Command) -> (Editor, impl FnMut() -> String) {
         let command = command.stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut child = command.spawn().expect("the client starts");
-        let mut told = BufReader::new(child.stdout.take().expect("a pipe")).lines();
-        let next = move || told.next().expect("a line").expect("a text");
-        (Person(child), next)
+        let mut lines = BufReader::new(child.stdout.take().expect("a pipe")).lines();
+        let next = move || lines.next().expect("a line").expect("a text");
+        (Editor(child), next)
     }
 
-    fn tell(&mut self, line: &str) {
+    fn send(&mut self, line: &str) {
         let orders = self.0.stdin.as_mut().expect("a pipe");
         // In one write, since the client takes each piece for an order.
         let line = format!("{line}\n");
@@ -41,7 +41,7 @@ impl Person {
     }
 }
 
-impl Drop for Person {
+impl Drop for Editor {
     fn drop(&mut self) {
         // One that has ended needs no more.
         let _ = self.0.kill();
@@ -63,29 +63,29 @@ fn a_document_is_changed_and_read_as_json() {
         r#"{"insert": {"values": [1, "two", null]}}"#,
         r#"{"delete": {"from": "array", "at": 0, "length": 1}}"#,
     ]);
-    let told = engine.out(&["documents", "get", "team/notes", "--json"]);
-    let told: serde_json::Value = serde_json::from_str(&told).expect("JSON");
+    let output = engine.out(&["documents", "get", "team/notes", "--json"]);
+    let output: serde_json::Value = serde_json::from_str(&output).expect("JSON");
     let expected = serde_json::json!({
         "text": [{"insert": "Hello"}, {"insert": ", you", "attributes": {"bold": true}}],
         "map": {"title": {"en": "Notes"}},
         "array": ["two", null],
     });
-    assert_eq!(told["content"], expected);
+    assert_eq!(output["content"], expected);
     let far = r#"{"delete": {"at": 9, "length": 9}}"#;
-    let refused = engine.refused(&["documents", "edit", "team/notes", far]);
-    assert!(refused.1.contains("`text` has length 10"), "{refused:?}");
+    let rejected = engine.run_failing(&["documents", "edit", "team/notes", far]);
+    assert!(rejected.1.contains("`text` has length 10"), "{rejected:?}");
     let other = r#"{"write": {"to": "map", "text": "x"}}"#;
-    let refused = engine.refused(&["documents", "edit", "team/notes", other]);
+    let rejected = engine.run_failing(&["documents", "edit", "team/notes", other]);
     assert!(
-        refused.1.contains("`map`: expected text, found a map"),
-        "{refused:?}"
+        rejected.1.contains("`map`: expected text, found a map"),
+        "{rejected:?}"
     );
     let listed = engine.out(&["documents", "list"]);
     assert!(listed.starts_with("team/notes\t"), "{listed}");
     engine.out(&["documents", "delete", "team/notes"]);
     assert_eq!(engine.out(&["documents", "list"]), "");
-    let refused = engine.refused(&["documents", "get", "team/notes"]);
-    assert!(refused.1.contains("document not found"), "{refused:?}");
+    let rejected = engine.run_failing(&["documents", "get", "team/notes"]);
+    assert!(rejected.1.contains("document not found"), "{rejected:?}");
 }
 
 #[test]
@@ -113,8 +113,8 @@ fn counters_flags_registers_sets_and_trees_are_changed_and_read() {
         r#"{"place": {"in": "tasks", "id": "milk", "under": null, "at": 0}}"#,
         r#"{"turn": {"flag": "locked", "on": false, "strict": true}}"#,
     ]);
-    let told = engine.out(&["documents", "get", "board", "--json"]);
-    let told: serde_json::Value = serde_json::from_str(&told).expect("JSON");
+    let output = engine.out(&["documents", "get", "board", "--json"]);
+    let output: serde_json::Value = serde_json::from_str(&output).expect("JSON");
     let expected = serde_json::json!({
         "$counters": {"likes": 5},
         "$flags": {"open": true, "done": false},
@@ -127,8 +127,8 @@ fn counters_flags_registers_sets_and_trees_are_changed_and_read() {
             {"id": "call", "under": "home", "value": "Call Ann"},
         ]},
     });
-    assert_eq!(told["content"], expected);
-    for (change, why) in [
+    assert_eq!(output["content"], expected);
+    for (change, reason) in [
         (
             r#"{"place": {"in": "tasks", "id": "home", "under": "call"}}"#,
             "a node cannot be moved under itself",
@@ -142,13 +142,13 @@ fn counters_flags_registers_sets_and_trees_are_changed_and_read() {
             "`tasks` has length 1",
         ),
     ] {
-        let refused = engine.refused(&["documents", "edit", "board", change]);
-        assert!(refused.1.contains(why), "{refused:?}");
+        let rejected = engine.run_failing(&["documents", "edit", "board", change]);
+        assert!(rejected.1.contains(reason), "{rejected:?}");
     }
 }
 
 #[test]
-fn versions_are_kept_read_and_compared() {
+fn versions_are_saved_read_and_compared() {
     let Some(engine) = Engine::start("documents-versions") else {
         return;
     };
@@ -176,19 +176,19 @@ fn versions_are_kept_read_and_compared() {
         changes,
         "text:\n{+Good+}[-Hello-] world\nmap:\n[-null-]\n{+{\"title\":\"Notes\"}+}\n"
     );
-    let refused = engine.refused(&["documents", "keep", "team/notes", "first draft"]);
+    let rejected = engine.run_failing(&["documents", "keep", "team/notes", "first draft"]);
     assert!(
-        refused
+        rejected
             .1
             .contains("a version with this name already exists"),
-        "{refused:?}"
+        "{rejected:?}"
     );
     run(&["keep", "team/notes", "second"]);
     let changes = run(&["compare", "team/notes", "first draft", "--to", "second"]);
     assert!(changes.contains("{+Good+}"), "{changes}");
     run(&["forget", "team/notes", "first draft"]);
-    let refused = engine.refused(&["documents", "compare", "team/notes", "first draft"]);
-    assert!(refused.1.contains("version not found"), "{refused:?}");
+    let rejected = engine.run_failing(&["documents", "compare", "team/notes", "first draft"]);
+    assert!(rejected.1.contains("version not found"), "{rejected:?}");
     // Versions go with their document.
     run(&["delete", "team/notes"]);
     run(&["edit", "team/notes", r#"{"write": {"text": "new"}}"#]);
@@ -209,21 +209,21 @@ fn a_deleted_document_does_not_come_back_with_an_old_copy() {
     let script = format!("{}/tests/away.mjs", env!("CARGO_MANIFEST_DIR"));
     let mut command = Command::new("node");
     command.arg(script).arg(home).arg(engine.port.to_string());
-    let (mut person, mut next) = Person::start(&mut command);
+    let (mut editor, mut next) = Editor::start(&mut command);
     assert_eq!(next(), "written");
     while engine.out(&["documents", "list"]).is_empty() {}
-    person.tell("go on");
+    editor.send("go on");
     assert_eq!(next(), "away");
     engine.out(&["documents", "delete", "old"]);
     // A new one of the same name is another document.
     engine.out(&["documents", "edit", "old", r#"{"write": {"text": "new"}}"#]);
-    person.tell("go on");
+    editor.send("go on");
     let farewell = next();
     assert!(
         farewell.starts_with("4404 the document was deleted"),
         "{farewell}"
     );
-    person.end();
+    editor.end();
     assert_eq!(engine.out(&["documents", "get", "old"]), "new\n");
 }
 
@@ -242,17 +242,17 @@ fn clients_of_yjs_edit_through_different_nodes_while_one_dies() {
     let mut command = Command::new("node");
     command.arg(script).arg(home);
     command.args(nodes.iter().map(|node| node.port.to_string()));
-    let (mut people, mut next) = Person::start(&mut command);
+    let (mut editors, mut next) = Editor::start(&mut command);
     assert_eq!(next(), "now");
     // Killed while people type. They go to it again in vain: its cluster has the edits.
     nodes[0].restart();
-    people.tell("go on");
+    editors.send("go on");
     let text: String = serde_json::from_str(&next()).expect("JSON");
-    people.end();
+    editors.end();
     for node in &nodes {
-        let told = node.out(&["documents", "get", "team/notes", "--json"]);
-        let told: serde_json::Value = serde_json::from_str(&told).expect("JSON");
-        assert_eq!(told["content"]["text"], *text);
+        let output = node.out(&["documents", "get", "team/notes", "--json"]);
+        let output: serde_json::Value = serde_json::from_str(&output).expect("JSON");
+        assert_eq!(output["content"]["text"], *text);
     }
 }
 
@@ -271,7 +271,7 @@ fn a_client_of_pycrdt_edits_while_its_node_dies() {
     let mut command = Command::new(home.join("bin/python3"));
     command.arg(script);
     command.args(nodes.iter().map(|node| node.port.to_string()));
-    let (mut person, mut next) = Person::start(&mut command);
+    let (mut editor, mut next) = Editor::start(&mut command);
     assert_eq!(next(), "here");
     let write = |node: &Engine, text: &str| {
         let change = format!(r#"{{"write": {{"text": "{text}"}}}}"#);
@@ -280,13 +280,13 @@ fn a_client_of_pycrdt_edits_while_its_node_dies() {
     write(&nodes[1], "before, ");
     nodes[0].restart();
     write(&nodes[1], "after 🙂");
-    person.tell("\"before, after 🙂\"");
+    editor.send("\"before, after 🙂\"");
     let count: usize = next().parse().expect("a number");
-    person.end();
+    editor.end();
     for node in &nodes {
-        let told = node.out(&["documents", "get", "team/notes", "--json"]);
-        let told: serde_json::Value = serde_json::from_str(&told).expect("JSON");
+        let output = node.out(&["documents", "get", "team/notes", "--json"]);
+        let output: serde_json::Value = serde_json::from_str(&output).expect("JSON");
         let expected: Vec<_> = (0..count).collect();
-        assert_eq!(told["content"]["numbers"], serde_json::json!(expected));
+        assert_eq!(output["content"]["numbers"], serde_json::json!(expected));
     }
 }

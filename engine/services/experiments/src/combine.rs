@@ -52,7 +52,7 @@ impl Combiner {
                 First::One(Err(_)) => return store(csv).await,
                 First::Other(turn) => turn,
             };
-            let (pieces, replies): (Vec<_>, Vec<_>) = self
+            let (chunks, replies): (Vec<_>, Vec<_>) = self
                 .waiting()
                 .extract_if(.., |upload| {
                     (upload.table.name, upload.table.columns) == (table.name, table.columns)
@@ -65,7 +65,7 @@ impl Combiner {
                 continue;
             }
 
-            let result = store(pieces.concat()).await;
+            let result = store(chunks.concat()).await;
             // The rows of one upload must not fail the others. Without a reply, each stores its own.
             if replies.len() == 1 || !result.as_ref().is_err_and(is_client_error) {
                 for reply in replies {

@@ -22,7 +22,7 @@ const WORK: &str = "watching the guardrails of ";
 const ACTOR: &str = "guardrail";
 const SCHEDULER: &str = "schedule";
 /// The delay after which a phase that a broken guardrail or split holds back is considered again.
-const HELD: Duration = Duration::from_secs(300);
+const BLOCKED_RETRY_DELAY: Duration = Duration::from_secs(300);
 
 /// The task that monitors guardrails. It is aborted on drop.
 pub struct Guard(TaskHandle);
@@ -119,8 +119,8 @@ async fn watch(handle: &ExperimentsHandle, record: &Record) -> Result<Duration, 
     if stops || due.is_some() {
         let report = handle.analyse(progress.design.clone(), None).await?;
         let mut comparisons = report.metrics.iter().flat_map(|metric| &metric.comparisons);
-        let is_healthy =
-            report.split.is_healthy && comparisons.all(|one| one.status != Status::Broken);
+        let is_healthy = report.split.is_healthy
+            && comparisons.all(|comparison| comparison.status != Status::Broken);
         if let Some(reason) = breach(&design, &report) {
             stop(handle, &design, reason).await?;
         } else if let Some((_, traffic)) = due.filter(|_| is_healthy) {
@@ -140,15 +140,16 @@ async fn watch(handle: &ExperimentsHandle, record: &Record) -> Result<Duration, 
 
     let micros = |time: i64| Duration::from_micros(time.cast_unsigned());
     let (every, delay) = (design.look_every(), design.plan.delay.unwrap_or_default().0);
-    let look = micros(every - (handle.now() - delay - design.start.unwrap_or(0)).rem_euclid(every));
+    let until_look =
+        micros(every - (handle.now() - delay - design.start.unwrap_or(0)).rem_euclid(every));
     let phase = match next.map(|(time, _)| time - handle.now()) {
         None => LONGEST,
         Some(left @ 1..) => micros(left),
-        Some(_) if due.is_some() => HELD,
+        Some(_) if due.is_some() => BLOCKED_RETRY_DELAY,
         Some(_) if stops => RETRY,
         Some(_) => PAUSE,
     };
-    Ok(look.min(phase).min(LONGEST))
+    Ok(until_look.min(phase).min(LONGEST))
 }
 
 fn caller(actor: &str, operation: &str) -> Caller {
@@ -167,12 +168,16 @@ fn breach(design: &Design, report: &Report) -> Option<String> {
         .iter()
         .zip(&report.metrics)
         .filter(|(metric, _)| metric.stops);
-    let mut all =
-        stopping.flat_map(|(_, result)| result.comparisons.iter().map(move |one| (result, one)));
-    let (metric, one) = all.find(|(_, one)| one.status == Status::Broken)?;
+    let mut all = stopping.flat_map(|(_, result)| {
+        result
+            .comparisons
+            .iter()
+            .map(move |comparison| (result, comparison))
+    });
+    let (metric, comparison) = all.find(|(_, comparison)| comparison.status == Status::Broken)?;
     Some(format!(
         "`{}` breaks the guardrail `{}`. {}",
-        one.name, metric.name, one.words
+        comparison.name, metric.name, comparison.words
     ))
 }
 

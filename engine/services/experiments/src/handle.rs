@@ -144,7 +144,7 @@ impl Reading {
             }
             Reading::Exposures(exposed) => exposed
                 .take_with(&row, &Attributes::stored(None, added[0]))
-                .map_err(|why| format!("invalid row in {EXPOSURES}: {why}")),
+                .map_err(|reason| format!("invalid row in {EXPOSURES}: {reason}")),
             Reading::Events(join) => {
                 join.take_with(&row, &Attributes::stored(added[0], added[1]));
                 Ok(())
@@ -245,7 +245,7 @@ impl ExperimentsHandle {
     pub(crate) fn note(&self, work: &str, failure: Option<String>) {
         let mut warnings = self.warnings.lock().expect("no panic under this lock");
         match failure {
-            Some(why) => drop(warnings.insert(work.to_owned(), why)),
+            Some(reason) => drop(warnings.insert(work.to_owned(), reason)),
             None => warnings.retain(|known, _| !known.starts_with(work)),
         }
     }
@@ -255,7 +255,7 @@ impl ExperimentsHandle {
         let warnings = self.warnings.lock().expect("no panic under this lock");
         warnings
             .iter()
-            .map(|(work, why)| format!("{work} fails: {why}"))
+            .map(|(work, reason)| format!("{work} fails: {reason}"))
             .collect()
     }
 }

@@ -15,7 +15,7 @@ use std::{
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_128};
 
 /// The size of one transaction, in bytes.
-const PIECE_BYTES: usize = 16 << 20;
+const CHUNK_BYTES: usize = 16 << 20;
 /// The maximum number of experiments that one file may refer to.
 const MAX_EXPERIMENTS: usize = 200;
 
@@ -27,8 +27,8 @@ pub(crate) struct FileOptions {
 }
 
 impl FileOptions {
-    fn read(&self, kind: Kind, mut file: &[u8], each: &mut Each<'_>) -> Result<Summary, Fault> {
-        events::read_with_attributes(kind, &mut file, &self.events, &self.table, each)
+    fn read(&self, kind: Kind, mut file: &[u8], on_row: &mut Each<'_>) -> Result<Summary, Fault> {
+        events::read_with_attributes(kind, &mut file, &self.events, &self.table, on_row)
     }
 }
 
@@ -39,11 +39,11 @@ pub(crate) struct Rows(pub Vec<Vec<u8>>);
 impl Rows {
     /// Adds a row of either table: a text cell, the time, and the other cells.
     pub fn push(&mut self, first: &str, time: i64, rest: &[Option<&str>]) {
-        if self.0.last().is_none_or(|piece| piece.len() > PIECE_BYTES) {
+        if self.0.last().is_none_or(|chunk| chunk.len() > CHUNK_BYTES) {
             self.0.push(Vec::new());
         }
-        let piece = self.0.last_mut().expect("there is one");
-        let mut row = RowWriter::new(piece, Quoting::Always);
+        let chunk = self.0.last_mut().expect("there is one");
+        let mut row = RowWriter::new(chunk, Quoting::Always);
         row.text(first);
         row.value(Some(format_time(time)));
         for cell in rest.iter().copied() {
@@ -118,7 +118,7 @@ pub(crate) fn of_events(
     mutant: Option<Mutant>,
 ) -> Result<(Batches, Summary), Fault> {
     let (mut upload, mut text) = (Upload::default(), String::new());
-    let mut room = options
+    let mut remaining = options
         .table
         .max_unpacked_bytes
         .map_or(u64::MAX, |limit| limit.saturating_mul(2));
@@ -132,7 +132,7 @@ pub(crate) fn of_events(
             to_json(attributes.all()),
         );
         // Each row repeats the names of its columns, so a small file can grow without bound.
-        room = room
+        remaining = remaining
             .checked_sub(json.as_ref().map_or(0, |json| json.len() as u64))
             .ok_or("the other columns take too much space: remove some, or split the file")?;
         if row.id.is_none() {

@@ -30,7 +30,7 @@ impl Progress {
             Some(
                 self.raises
                     .iter()
-                    .find(|one| one.traffic >= traffic)?
+                    .find(|raised| raised.traffic >= traffic)?
                     .started
                     - time,
             )
@@ -117,9 +117,9 @@ impl ExperimentsHandle {
         }
         design.set_traffic(Share(traffic));
         if record.place.first_slot + design.slots() > SLOTS {
-            let room = f64::from((SLOTS - record.place.first_slot) * 100) / f64::from(SLOTS);
+            let max_percent = f64::from((SLOTS - record.place.first_slot) * 100) / f64::from(SLOTS);
             return conflict(format!(
-                "experiment `{}` can have at most {room} % of its layer",
+                "experiment `{}` can have at most {max_percent} % of its layer",
                 record.id
             ));
         }

@@ -92,7 +92,7 @@ impl ExperimentsHandle {
         }
 
         let required = self.backend.tables.require(NAMED_RULES_SINCE).await;
-        required.map_err(|error| self.backend.not_carried_out(error))?;
+        required.map_err(|error| self.backend.not_applied(error))?;
         Ok(named)
     }
 }

@@ -24,7 +24,7 @@ const MAX_SEEN: usize = 1 << 20;
 const MAX_COMPILED: usize = 1_000;
 const MAX_NAME_BYTES: usize = 512;
 /// The number of consecutive failures after which a warning is raised.
-const TOLD_AT: u32 = 3;
+const FAILURES_BEFORE_WARNING: u32 = 3;
 const TABLES: [Table; 2] = [Table::EXPOSURES, Table::WIDE_EXPOSURES];
 const WORK: &str = "storing exposures from flags";
 
@@ -180,13 +180,18 @@ impl ExperimentsHandle {
             let failure = self.flush().await.err();
             failures = if failure.is_some() { failures + 1 } else { 0 };
             let mut pending = self.pending();
-            let told = |why| {
+            let describe = |reason| {
                 format!(
-                    "{why}; {} pending, {} dropped because the buffer was full",
+                    "{reason}; {} pending, {} dropped because the buffer was full",
                     pending.waiting, pending.dropped
                 )
             };
-            self.note(WORK, failure.filter(|_| failures >= TOLD_AT).map(told));
+            self.note(
+                WORK,
+                failure
+                    .filter(|_| failures >= FAILURES_BEFORE_WARNING)
+                    .map(describe),
+            );
             if pending.waiting == 0 || pending.is_over {
                 pending.has_flusher = false;
                 return;
@@ -200,33 +205,33 @@ impl ExperimentsHandle {
     /// # Errors
     /// Returns the reason why the cluster did not acknowledge them.
     pub async fn flush(&self) -> Result<(), String> {
-        let _alone = self.flushing.lock().await;
-        let (pieces, count) = {
+        let _guard = self.flushing.lock().await;
+        let (chunks, count) = {
             let mut pending = self.pending();
             if pending.waiting == 0 {
                 return Ok(());
             }
-            let pieces = pending.rows.each_mut().map(|rows| {
-                let pieces = rows.0.clone();
+            let chunks = pending.rows.each_mut().map(|rows| {
+                let chunks = rows.0.clone();
                 rows.0.push(Vec::new());
-                pieces
+                chunks
             });
-            (pieces, pending.waiting)
+            (chunks, pending.waiting)
         };
         let mut stored = Ok(());
-        for (table, pieces) in TABLES
+        for (table, chunks) in TABLES
             .into_iter()
-            .zip(&pieces)
-            .filter(|(_, pieces)| !pieces.is_empty())
+            .zip(&chunks)
+            .filter(|(_, chunks)| !chunks.is_empty())
         {
             if stored.is_ok() {
-                stored = self.append(table, &pieces.concat()).await;
+                stored = self.append(table, &chunks.concat()).await;
             }
         }
         let mut pending = self.pending();
         if stored.is_ok() || planted!(self.mutant, ExposuresDropped) {
-            for (rows, pieces) in pending.rows.iter_mut().zip(&pieces) {
-                rows.0.drain(..pieces.len());
+            for (rows, chunks) in pending.rows.iter_mut().zip(&chunks) {
+                rows.0.drain(..chunks.len());
             }
             pending.waiting -= count;
             let dropped = std::mem::take(&mut pending.dropped);
@@ -238,7 +243,7 @@ impl ExperimentsHandle {
             }
         }
         for rows in &mut pending.rows {
-            rows.0.retain(|piece| !piece.is_empty());
+            rows.0.retain(|chunk| !chunk.is_empty());
         }
         stored.map_err(|problem| problem.detail)
     }

@@ -29,41 +29,41 @@ pub(crate) struct Audience(Mutex<Seats>);
 
 #[derive(Default)]
 struct Seats {
-    taken: Vec<Seat>,
+    occupied: Vec<Seat>,
     /// Whether the notification task is running.
     is_served: bool,
 }
 
 /// The event format for one kind of client.
 #[derive(Clone, Copy)]
-pub(crate) enum News {
+pub(crate) enum EventFormat {
     /// Server-sent events, with their name and the function that builds their data for a version.
     Events(Option<&'static str>, fn(&str) -> String),
     /// flagd's messages in the Connect protocol.
     Connect,
 }
 
-impl News {
+impl EventFormat {
     /// Returns the first chunk of a stream.
     fn opening(self, known: u64) -> Bytes {
         match self {
             // A client that disconnects before the first change resumes with this id. Some clients ignore an id without data.
-            News::Events(..) => event(Some("opened"), &known.to_string(), "{}"),
-            News::Connect => connect::message("provider_ready", &[]),
+            EventFormat::Events(..) => event(Some("opened"), &known.to_string(), "{}"),
+            EventFormat::Connect => connect::message("provider_ready", &[]),
         }
     }
 
     fn change(self, flags: &LiveFlags, set: &str, version: &str) -> Bytes {
         match self {
-            News::Events(name, data) => event(name, version, &data(version)),
-            News::Connect => connect::message("configuration_change", &flags.keys(set)),
+            EventFormat::Events(name, data) => event(name, version, &data(version)),
+            EventFormat::Connect => connect::message("configuration_change", &flags.keys(set)),
         }
     }
 
     fn keepalive(self) -> Bytes {
         match self {
-            News::Events(..) => SIGN_OF_LIFE,
-            News::Connect => connect::message("keep_alive", &[]),
+            EventFormat::Events(..) => SIGN_OF_LIFE,
+            EventFormat::Connect => connect::message("keep_alive", &[]),
         }
     }
 }
@@ -84,10 +84,10 @@ struct Seat {
     set: String,
     /// The latest version known to the client.
     known: u64,
-    news: News,
-    pieces: mpsc::Sender<Bytes>,
+    format: EventFormat,
+    chunks: mpsc::Sender<Bytes>,
     sent_at: Moment,
-    _place: Listener,
+    _listener: Listener,
 }
 
 impl Audience {
@@ -101,25 +101,25 @@ pub(crate) fn listen(
     flags: &LiveFlags,
     set: String,
     known: u64,
-    news: News,
+    format: EventFormat,
 ) -> Result<Response<ReplyBody>, Problem> {
     let host = &flags.backend().host;
-    let place = flags.backend().listeners.admit()?;
-    let (pieces, response) = events::open(WAITING);
+    let listener = flags.backend().listeners.admit()?;
+    let (chunks, response) = events::open(WAITING);
     let mut seat = Seat {
         set,
         known,
-        news,
-        pieces,
+        format,
+        chunks,
         sent_at: host.now(),
-        _place: place,
+        _listener: listener,
     };
     let mut seats = flags.audience().seats();
     let changed = flags.changed();
-    let _ = seat.pieces.try_send(news.opening(known));
+    let _ = seat.chunks.try_send(format.opening(known));
     // Runs under the lock; the task notifies all other subscribers of concurrent changes.
-    seat.tell(flags, host.now());
-    seats.taken.push(seat);
+    seat.notify(flags, host.now());
+    seats.occupied.push(seat);
     if !std::mem::replace(&mut seats.is_served, true) {
         host.spawn("flags-audience", serve(flags.clone(), changed));
     }
@@ -139,10 +139,10 @@ async fn serve(flags: LiveFlags, mut changed: watch::Receiver<Arc<Sets>>) {
         let now = flags.backend().host.now();
         let mut seats = flags.audience().seats();
         match is_over {
-            true => seats.taken.clear(),
-            false => seats.taken.retain_mut(|seat| seat.tell(&flags, now)),
+            true => seats.occupied.clear(),
+            false => seats.occupied.retain_mut(|seat| seat.notify(&flags, now)),
         }
-        if seats.taken.is_empty() {
+        if seats.occupied.is_empty() {
             seats.is_served = false;
             return;
         }
@@ -152,17 +152,17 @@ async fn serve(flags: LiveFlags, mut changed: watch::Receiver<Arc<Sets>>) {
 impl Seat {
     /// Sends the new version, or a keepalive if the stream has been idle. Returns false if the client has disconnected
     /// or is too slow.
-    fn tell(&mut self, flags: &LiveFlags, now: Moment) -> bool {
+    fn notify(&mut self, flags: &LiveFlags, now: Moment) -> bool {
         let version = flags.version(&self.set);
-        let piece = if version > self.known {
+        let chunk = if version > self.known {
             self.known = version;
-            self.news.change(flags, &self.set, &version.to_string())
+            self.format.change(flags, &self.set, &version.to_string())
         } else if now.since(self.sent_at) >= flags.backend().limits.progress {
-            self.news.keepalive()
+            self.format.keepalive()
         } else {
-            return !self.pieces.is_closed();
+            return !self.chunks.is_closed();
         };
         self.sent_at = now;
-        self.pieces.try_send(piece).is_ok()
+        self.chunks.try_send(chunk).is_ok()
     }
 }

@@ -3,13 +3,13 @@
 use crate::{
     LiveSet,
     api::live,
-    audience::{News, listen},
-    grpc::whole,
+    audience::{EventFormat, listen},
+    grpc::integer,
     ofrep::{finish, json_body, response, selected},
 };
 use bytes::Bytes;
 use holdfast_api::{Problem, ProblemKind as P, Query, ReplyBody, call::json_reply, table::Call};
-use holdfast_flags::{Answer, ErrorCode, Flag, Kind};
+use holdfast_flags::{ErrorCode, Flag, FlagEvaluation, Kind};
 use http::{HeaderValue, Response, StatusCode, header::CONTENT_TYPE};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -78,7 +78,7 @@ pub(crate) async fn call(mut call: Call<'_>) -> Result<Response<ReplyBody>, Prob
 
     let kind = match &method[..] {
         b"EventStream" => {
-            let mut stream = listen(flags, name, set.version, News::Connect)?;
+            let mut stream = listen(flags, name, set.version, EventFormat::Connect)?;
             stream
                 .headers_mut()
                 .insert(CONTENT_TYPE, HeaderValue::from_static(STREAM_TYPE));
@@ -100,7 +100,7 @@ pub(crate) async fn call(mut call: Call<'_>) -> Result<Response<ReplyBody>, Prob
     let context = Value::Object(context.unwrap_or_default());
     Ok(match kind {
         None => all(&set, &flags.evaluate_all(&set, &context)),
-        Some(kind) => one(
+        Some(kind) => single_response(
             &set,
             &flag,
             flags.expose(&set, &flag, &context).of(kind),
@@ -109,8 +109,13 @@ pub(crate) async fn call(mut call: Call<'_>) -> Result<Response<ReplyBody>, Prob
     })
 }
 
-fn one(set: &LiveSet, flag: &str, answer: Answer<'_>, method: &[u8]) -> Response<ReplyBody> {
-    let value = match (&answer.error, answer.value) {
+fn single_response(
+    set: &LiveSet,
+    flag: &str,
+    evaluation: FlagEvaluation<'_>,
+    method: &[u8],
+) -> Response<ReplyBody> {
+    let value = match (&evaluation.error, evaluation.value) {
         (Some((ErrorCode::FlagNotFound, message)), _) => return error("not_found", message),
         (Some((ErrorCode::TypeMismatch, message)), _) => return error("invalid_argument", message),
         (Some((ErrorCode::ParseError, message)), _) => return error("data_loss", message),
@@ -123,7 +128,7 @@ fn one(set: &LiveSet, flag: &str, answer: Answer<'_>, method: &[u8]) -> Response
             );
         }
         // The JSON form of a 64-bit integer is a string.
-        (None, Some(value)) if method == b"ResolveInt" => match whole(value) {
+        (None, Some(value)) if method == b"ResolveInt" => match integer(value) {
             Some(integer) => integer.to_string().into(),
             None => return error("invalid_argument", "the flag's values are not integers"),
         },
@@ -137,20 +142,20 @@ fn one(set: &LiveSet, flag: &str, answer: Answer<'_>, method: &[u8]) -> Response
         .unwrap_or_default();
     metadata.insert("flagSetVersion".to_owned(), set.version.into());
     json_reply(
-        &json!({"value": value, "reason": answer.reason.as_str(), "variant": answer.variant, "metadata": metadata}),
+        &json!({"value": value, "reason": evaluation.reason.as_str(), "variant": evaluation.variant, "metadata": metadata}),
     )
 }
 
-fn all(set: &LiveSet, answers: &[(&Flag, Answer<'_>)]) -> Response<ReplyBody> {
-    let flags = answers.iter().filter_map(|(flag, answer)| {
-        let member = match Kind::of(answer.value?)? {
+fn all(set: &LiveSet, evaluations: &[(&Flag, FlagEvaluation<'_>)]) -> Response<ReplyBody> {
+    let flags = evaluations.iter().filter_map(|(flag, evaluation)| {
+        let member = match Kind::of(evaluation.value?)? {
             Kind::Boolean => "boolValue",
             Kind::String => "stringValue",
             Kind::Number => "doubleValue",
             Kind::Object => "objectValue",
         };
         let resolved = json!({
-            member: answer.value, "reason": answer.reason.as_str(), "variant": answer.variant, "metadata": flag.metadata(),
+            member: evaluation.value, "reason": evaluation.reason.as_str(), "variant": evaluation.variant, "metadata": flag.metadata(),
         });
         Some((flag.key().to_owned(), resolved))
     });

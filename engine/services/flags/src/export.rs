@@ -37,12 +37,13 @@ impl Export {
         version: u64,
         library: Library,
     ) -> Export {
-        let (mut given, mut definition) = (flags.give(definition, library), definition.to_owned());
+        let (mut exported, mut definition) =
+            (flags.give(definition, library), definition.to_owned());
         let mut simplified = Vec::new();
         let may_have_overlays = !holds.is_empty() || Shipped::may_be_in(&definition);
         loop {
             let before = simplified.len();
-            for LeftOut { flag, .. } in given.left_out.iter().filter(|_| may_have_overlays) {
+            for LeftOut { flag, .. } in exported.left_out.iter().filter(|_| may_have_overlays) {
                 if let Some((experiment, below)) = overlay_of(&definition, holds, flag) {
                     definition = retarget(&definition, flag, &below).expect("it has the flag");
                     let reason = format!(
@@ -58,14 +59,14 @@ impl Export {
             let Some((flags, _)) = changed.flatten() else {
                 break;
             };
-            given = flags.give(&definition, library);
+            exported = flags.give(&definition, library);
         }
 
-        let Given { mut file, left_out } = given;
+        let Given { mut file, left_out } = exported;
         if matches!(library, Library::Unleash | Library::GrowthBook) {
             file["flagSetVersion"] = version.into();
         }
-        simplified.retain(|one| left_out.iter().all(|other| other.flag != one.flag));
+        simplified.retain(|omitted| left_out.iter().all(|other| other.flag != omitted.flag));
         Export {
             written: Written {
                 text: file.to_string(),

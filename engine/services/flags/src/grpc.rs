@@ -17,7 +17,7 @@ use holdfast_api::{
     grpc::{GrpcServices, stream, unary},
     table::Access,
 };
-use holdfast_flags::{Answer, ErrorCode, Flag, Kind, Library};
+use holdfast_flags::{ErrorCode, Flag, FlagEvaluation, Kind, Library};
 use holdfast_host::{
     BoxFuture,
     race::{First, first},
@@ -67,18 +67,18 @@ trait Resolved: Message + Default + 'static {
     const KIND: Kind;
 
     /// Builds the reply, or returns `None` if the value has a different type.
-    fn new(answer: &Answer<'_>, metadata: Struct) -> Option<Self>;
+    fn new(evaluation: &FlagEvaluation<'_>, metadata: Struct) -> Option<Self>;
 }
 
 resolved! {
     ResolvedBoolean, Kind::Boolean, Value::as_bool;
     ResolvedString, Kind::String, |value| value.as_str().map(str::to_owned);
     ResolvedFloat, Kind::Number, Value::as_f64;
-    ResolvedInt, Kind::Number, whole;
+    ResolvedInt, Kind::Number, integer;
     ResolvedObject, Kind::Object, |value| value.as_object().map(to_struct);
 }
 
-pub(crate) fn whole(value: &Value) -> Option<i64> {
+pub(crate) fn integer(value: &Value) -> Option<i64> {
     let is_whole = |number: &f64| number.fract() == 0.0 && number.abs() < i64::MAX as f64;
     let number = value.as_f64().filter(is_whole);
     value.as_i64().or(number.map(|number| number as i64))
@@ -107,8 +107,8 @@ fn to_any(value: &Value) -> Any {
     Any { kind: Some(kind) }
 }
 
-fn from_struct(given: Struct) -> Map<String, Value> {
-    let fields = given.fields.into_iter();
+fn from_struct(message: Struct) -> Map<String, Value> {
+    let fields = message.fields.into_iter();
     fields
         .map(|(name, value)| (name, from_any(value)))
         .collect()
@@ -198,21 +198,31 @@ fn check_access(caller: Option<&Identity>, service: usize, set: &str) -> Result<
     checked.map_err(|problem| Status::permission_denied(problem.detail))
 }
 
-type Told<A> = Response<ReceiverStream<Result<A, Status>>>;
+type StreamResponse<A> = Response<ReceiverStream<Result<A, Status>>>;
 
 impl<const SERVICE: usize> Face<SERVICE> {
     async fn evaluate(self, request: http::Request<Body>) -> http::Response<Body> {
         let method = request.uri().path().rsplit('/').next().unwrap_or_default();
         match method {
             "ResolveBoolean" => {
-                unary(request, |asked| self.resolve::<ResolvedBoolean>(asked)).await
+                unary(request, |decoded| self.resolve::<ResolvedBoolean>(decoded)).await
             }
-            "ResolveString" => unary(request, |asked| self.resolve::<ResolvedString>(asked)).await,
-            "ResolveFloat" => unary(request, |asked| self.resolve::<ResolvedFloat>(asked)).await,
-            "ResolveInt" => unary(request, |asked| self.resolve::<ResolvedInt>(asked)).await,
-            "ResolveObject" => unary(request, |asked| self.resolve::<ResolvedObject>(asked)).await,
-            "ResolveAll" if SERVICE == V1 => unary(request, |asked| self.resolve_all(asked)).await,
-            "EventStream" => stream(request, |asked: Request<Nothing>| self.events(asked)).await,
+            "ResolveString" => {
+                unary(request, |decoded| self.resolve::<ResolvedString>(decoded)).await
+            }
+            "ResolveFloat" => {
+                unary(request, |decoded| self.resolve::<ResolvedFloat>(decoded)).await
+            }
+            "ResolveInt" => unary(request, |decoded| self.resolve::<ResolvedInt>(decoded)).await,
+            "ResolveObject" => {
+                unary(request, |decoded| self.resolve::<ResolvedObject>(decoded)).await
+            }
+            "ResolveAll" if SERVICE == V1 => {
+                unary(request, |decoded| self.resolve_all(decoded)).await
+            }
+            "EventStream" => {
+                stream(request, |decoded: Request<Nothing>| self.events(decoded)).await
+            }
             _ => Status::unimplemented("unknown method").into_http(),
         }
     }
@@ -220,28 +230,28 @@ impl<const SERVICE: usize> Face<SERVICE> {
     async fn synchronise(self, request: http::Request<Body>) -> http::Response<Body> {
         let method = request.uri().path().rsplit('/').next().unwrap_or_default();
         match method {
-            "SyncFlags" => stream(request, |asked| self.follow(asked)).await,
-            "FetchAllFlags" => unary(request, |asked| self.fetch(asked)).await,
+            "SyncFlags" => stream(request, |decoded| self.follow(decoded)).await,
+            "FetchAllFlags" => unary(request, |decoded| self.fetch(decoded)).await,
             "GetMetadata" => {
-                let answer = |_: Request<Nothing>| async {
+                let respond = |_: Request<Nothing>| async {
                     let metadata = Some(Struct::default());
                     Ok(Response::new(Metadata { metadata }))
                 };
-                unary(request, answer).await
+                unary(request, respond).await
             }
             _ => Status::unimplemented("unknown method").into_http(),
         }
     }
 
-    async fn resolve<A: Resolved>(&self, asked: Request<Resolve>) -> Result<Response<A>, Status> {
-        let headers = asked.metadata().clone().into_headers();
+    async fn resolve<A: Resolved>(&self, request: Request<Resolve>) -> Result<Response<A>, Status> {
+        let headers = request.metadata().clone().into_headers();
         let set = self
-            .set(asked.extensions().get(), selected(&headers, ""))
+            .set(request.extensions().get(), selected(&headers, ""))
             .await?;
-        let Resolve { flag_key, context } = asked.into_inner();
+        let Resolve { flag_key, context } = request.into_inner();
         let context = Value::Object(from_struct(context.unwrap_or_default()));
-        let answer = self.flags.expose(&set, &flag_key, &context).of(A::KIND);
-        if let Some((code, message)) = answer.error {
+        let evaluation = self.flags.expose(&set, &flag_key, &context).of(A::KIND);
+        if let Some((code, message)) = evaluation.error {
             return Err(match code {
                 ErrorCode::FlagNotFound => Status::not_found(message),
                 ErrorCode::TypeMismatch => Status::invalid_argument(message),
@@ -249,14 +259,14 @@ impl<const SERVICE: usize> Face<SERVICE> {
                 ErrorCode::General => Status::unknown(message),
             });
         }
-        if SERVICE == V1 && answer.value.is_none() {
+        if SERVICE == V1 && evaluation.value.is_none() {
             // In v1, only an error makes clients use their own default.
             return Err(Status::not_found(format!(
                 "`{flag_key}` has no value for this context"
             )));
         }
         let metadata = set.flags.get(&flag_key).map(Flag::metadata);
-        let reply = A::new(&answer, versioned(&set, metadata));
+        let reply = A::new(&evaluation, versioned(&set, metadata));
         let reply = reply
             .ok_or_else(|| Status::invalid_argument("the flag's values have a different type"));
         reply.map(Response::new)
@@ -264,32 +274,32 @@ impl<const SERVICE: usize> Face<SERVICE> {
 
     async fn resolve_all(
         &self,
-        asked: Request<ResolveAll>,
+        request: Request<ResolveAll>,
     ) -> Result<Response<ResolvedAll>, Status> {
-        let headers = asked.metadata().clone().into_headers();
+        let headers = request.metadata().clone().into_headers();
         let set = self
-            .set(asked.extensions().get(), selected(&headers, ""))
+            .set(request.extensions().get(), selected(&headers, ""))
             .await?;
-        let context = asked.into_inner().context.unwrap_or_default();
+        let context = request.into_inner().context.unwrap_or_default();
         let context = Value::Object(from_struct(context));
         let flags = self
             .flags
             .evaluate_all(&set, &context)
             .into_iter()
-            .filter_map(|(flag, answer)| {
-                let value = match answer.value? {
+            .filter_map(|(flag, evaluation)| {
+                let value = match evaluation.value? {
                     Value::Bool(value) => AnyValue::BoolValue(*value),
                     Value::String(text) => AnyValue::StringValue(text.clone()),
                     Value::Object(members) => AnyValue::ObjectValue(to_struct(members)),
                     number => AnyValue::DoubleValue(number.as_f64()?),
                 };
-                let told = AnyFlag {
-                    reason: answer.reason.as_str().to_owned(),
-                    variant: answer.variant.unwrap_or_default().to_owned(),
+                let resolved = AnyFlag {
+                    reason: evaluation.reason.as_str().to_owned(),
+                    variant: evaluation.variant.unwrap_or_default().to_owned(),
                     value: Some(value),
                     metadata: Some(to_struct(flag.metadata())),
                 };
-                Some((flag.key().to_owned(), told))
+                Some((flag.key().to_owned(), resolved))
             });
         Ok(Response::new(ResolvedAll {
             flags: flags.collect(),
@@ -302,49 +312,49 @@ impl<const SERVICE: usize> Face<SERVICE> {
         self.flags.set(name, None).await.map_err(status)
     }
 
-    /// Opens a message stream. When sets change, `tell` returns the next message, if any.
-    fn told<A: Send + 'static>(
+    /// Opens a message stream. When sets change, `next_message` returns the next message, if any.
+    fn open_stream<A: Send + 'static>(
         &self,
         first_message: A,
-        mut tell: impl FnMut(&Sets) -> Option<A> + Send + 'static,
-    ) -> Result<Told<A>, Status> {
-        let place = self.backend.listeners.admit();
-        let place = place.map_err(|problem| Status::resource_exhausted(problem.detail))?;
-        let (news, told) = mpsc::channel(WAITING);
+        mut next_message: impl FnMut(&Sets) -> Option<A> + Send + 'static,
+    ) -> Result<StreamResponse<A>, Status> {
+        let listener = self.backend.listeners.admit();
+        let listener = listener.map_err(|problem| Status::resource_exhausted(problem.detail))?;
+        let (updates, receiver) = mpsc::channel(WAITING);
         let (flags, host) = (self.flags.clone(), self.backend.host.clone());
         let mut closing = self.backend.listeners.closing();
         let mut changed = self.flags.changed();
         let timeout = self.backend.limits.write_timeout;
         host.clone().spawn("flagd-stream", async move {
-            let _place = place;
+            let _listener = listener;
             let mut next = Some(first_message);
             loop {
                 if let Some(message) = next.take() {
-                    let sent = host.timeout(timeout, news.send(Ok(message))).await;
+                    let sent = host.timeout(timeout, updates.send(Ok(message))).await;
                     if !matches!(sent, Ok(Ok(()))) {
                         return;
                     }
                 }
                 // Check before waiting: a set may have changed since the first message was built.
-                next = tell(&changed.borrow_and_update());
+                next = next_message(&changed.borrow_and_update());
                 if next.is_some() {
                     continue;
                 }
                 let over = async {
                     let stop = closing.wait_for(|closing| *closing);
-                    matches!(first(news.closed(), stop).await, First::One(()))
+                    matches!(first(updates.closed(), stop).await, First::One(()))
                 };
-                let news = flags.next_change(&mut changed);
-                if !matches!(first(over, news).await, First::Other(true)) {
+                let updates = flags.next_change(&mut changed);
+                if !matches!(first(over, updates).await, First::Other(true)) {
                     return;
                 }
             }
         });
-        Ok(Response::new(ReceiverStream::new(told)))
+        Ok(Response::new(ReceiverStream::new(receiver)))
     }
 
-    async fn events(&self, asked: Request<Nothing>) -> Result<Told<Happened>, Status> {
-        let headers = asked.metadata().clone().into_headers();
+    async fn events(&self, request: Request<Nothing>) -> Result<StreamResponse<Happened>, Status> {
+        let headers = request.metadata().clone().into_headers();
         // Do not report ready to clients unless the cluster responds.
         let sets = self.flags.sets().await.map_err(status)?;
         let ready = Happened {
@@ -353,8 +363,8 @@ impl<const SERVICE: usize> Face<SERVICE> {
         };
         // flagd's Node.js provider sends its selector only with evaluations, so a stream without one reports all sets.
         let name = selector(&headers, "").map(str::to_owned);
-        let caller = asked.extensions().get::<Identity>().cloned();
-        let is_wanted = move |set: &str| {
+        let caller = request.extensions().get::<Identity>().cloned();
+        let is_selected = move |set: &str| {
             name.as_ref().is_none_or(|name| name == set)
                 && check_access(caller.as_ref(), SERVICE, set).is_ok()
         };
@@ -362,9 +372,9 @@ impl<const SERVICE: usize> Face<SERVICE> {
             .all()
             .map(|(name, set)| (name.to_owned(), set.clone()))
             .collect();
-        self.told(ready, move |sets| {
+        self.open_stream(ready, move |sets| {
             let mut flags = Map::new();
-            for (name, set) in sets.all().filter(|(name, _)| is_wanted(name)) {
+            for (name, set) in sets.all().filter(|(name, _)| is_selected(name)) {
                 if known
                     .get(name)
                     .is_some_and(|known| known.version == set.version)
@@ -384,11 +394,11 @@ impl<const SERVICE: usize> Face<SERVICE> {
         })
     }
 
-    async fn fetch(&self, asked: Request<SyncRequest>) -> Result<Response<Definition>, Status> {
-        let headers = asked.metadata().clone().into_headers();
+    async fn fetch(&self, request: Request<SyncRequest>) -> Result<Response<Definition>, Status> {
+        let headers = request.metadata().clone().into_headers();
         let set = self.set(
-            asked.extensions().get(),
-            selected(&headers, &asked.get_ref().selector),
+            request.extensions().get(),
+            selected(&headers, &request.get_ref().selector),
         );
         Ok(Response::new(definition(
             &self.flags,
@@ -397,14 +407,17 @@ impl<const SERVICE: usize> Face<SERVICE> {
         )))
     }
 
-    async fn follow(&self, asked: Request<SyncRequest>) -> Result<Told<Definition>, Status> {
-        let headers = asked.metadata().clone().into_headers();
-        let name = selected(&headers, &asked.get_ref().selector).to_owned();
+    async fn follow(
+        &self,
+        request: Request<SyncRequest>,
+    ) -> Result<StreamResponse<Definition>, Status> {
+        let headers = request.metadata().clone().into_headers();
+        let name = selected(&headers, &request.get_ref().selector).to_owned();
         let library = library(&headers);
-        let now = self.set(asked.extensions().get(), &name).await?;
+        let now = self.set(request.extensions().get(), &name).await?;
         let mut known = now.version;
         let flags = self.flags.clone();
-        self.told(definition(&flags, &now, library), move |sets| {
+        self.open_stream(definition(&flags, &now, library), move |sets| {
             let set = sets.get(&name).filter(|set| set.version != known)?;
             known = set.version;
             Some(definition(&flags, set, library))

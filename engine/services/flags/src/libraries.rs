@@ -35,7 +35,7 @@ const fn with_rules(id: &'static str, method: Method, run: Run) -> Operation {
 
 /// The paths of all third-party protocols.
 pub const PATHS: &[Path] = &[
-    ofrep::ONE,
+    ofrep::EVALUATE_FLAG,
     ofrep::ALL,
     ofrep::EVENTS,
     path!("/api/client/features", with_rules GET "unleashFeatures" unleash::features),

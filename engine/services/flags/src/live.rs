@@ -8,7 +8,9 @@ use crate::{
     usage_tables::Counts,
 };
 use holdfast_api::{Backend, Consistency, Problem, ProblemKind as P};
-use holdfast_flags::{Answer, AttributeTypes, Flag, FlagSet, Format, LeftOut, Library, Step};
+use holdfast_flags::{
+    AttributeTypes, Flag, FlagEvaluation, FlagSet, Format, LeftOut, Library, Step,
+};
 use holdfast_host::{Execution, Moment};
 use holdfast_planted::planted;
 use serde_json::Value;
@@ -24,7 +26,7 @@ pub const FRESH: Duration = Duration::from_secs(2);
 /// The idle time after which the task that follows the tables stops.
 const QUIET: Duration = Duration::from_secs(60);
 /// Minimum interval between two reads by the task that follows the tables.
-const LOOK: Duration = Duration::from_millis(5);
+const MIN_REFRESH_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The exposure callback. Called with the holder, its terms and the context whenever a held flag evaluates to a
 /// variant.
@@ -40,7 +42,7 @@ struct Inner {
     usage: Usage,
     sets: watch::Sender<Arc<Sets>>,
     /// Held during a cluster read, so that concurrent callers share its result.
-    asking: tokio::sync::Mutex<()>,
+    refresh_lock: tokio::sync::Mutex<()>,
     state: Mutex<State>,
     witness: OnceLock<Witness>,
 }
@@ -89,7 +91,7 @@ pub struct LiveSet {
     /// Lazily exported files for client libraries.
     written: [OnceLock<Export>; Library::ALL.len()],
     /// The counter for Unleash's random rollouts.
-    pub(crate) draws: AtomicU64,
+    pub(crate) rng: AtomicU64,
     /// A planted bug: the version is part of the salt.
     is_salted: bool,
 }
@@ -150,18 +152,22 @@ impl LiveSet {
     }
 
     /// Evaluates a flag for a context. `time` is in seconds since the epoch.
-    pub fn evaluate(&self, key: &str, context: &Value, time: u64) -> Answer<'_> {
+    pub fn evaluate(&self, key: &str, context: &Value, time: u64) -> FlagEvaluation<'_> {
         if self.is_salted {
             let mut salted = context.clone();
             salted["targetingKey"] = format!("{}{}", context["targetingKey"], self.version).into();
             return self.flags.evaluate(key, &salted, time);
         }
-        self.flags
-            .evaluate_with_draws(key, context, time, &self.draws)
+        self.flags.evaluate_with_rng(key, context, time, &self.rng)
     }
 
     /// Evaluates a flag and also returns the evaluation trace.
-    pub fn explain(&self, key: &str, context: &Value, time: u64) -> (Answer<'_>, Vec<Step>) {
+    pub fn explain(
+        &self,
+        key: &str,
+        context: &Value,
+        time: u64,
+    ) -> (FlagEvaluation<'_>, Vec<Step>) {
         self.flags.explain(key, context, time)
     }
 }
@@ -186,33 +192,38 @@ impl LiveFlags {
             backend,
             audience: Audience::default(),
             sets: watch::Sender::default(),
-            asking: tokio::sync::Mutex::default(),
+            refresh_lock: tokio::sync::Mutex::default(),
             state: Mutex::default(),
             witness: OnceLock::new(),
         }))
     }
 
     /// Sets the exposure callback. Later calls have no effect.
-    pub fn tell(&self, witness: Witness) {
+    pub fn set_witness(&self, witness: Witness) {
         let _ = self.0.witness.set(witness);
     }
 
     /// Evaluates a flag that the client is about to use, and records the exposure for any experiment.
-    pub(crate) fn expose<'s>(&self, set: &'s LiveSet, key: &str, context: &Value) -> Answer<'s> {
+    pub(crate) fn expose<'s>(
+        &self,
+        set: &'s LiveSet,
+        key: &str,
+        context: &Value,
+    ) -> FlagEvaluation<'s> {
         let time = self.time();
-        let answer = set.evaluate(key, context, time);
+        let evaluation = set.evaluate(key, context, time);
         let Some(flag) = set.flags.get(key) else {
-            return answer;
+            return evaluation;
         };
         self.usage()
-            .count(&set.name, [(key, answer.variant, Counts::SINGLE)]);
+            .count(&set.name, [(key, evaluation.variant, Counts::SINGLE)]);
         let hold = set
             .enrolling(flag, context, time)
-            .filter(|_| answer.variant.is_some());
+            .filter(|_| evaluation.variant.is_some());
         if let Some((hold, witness)) = hold.zip(self.0.witness.get()) {
             witness(&hold.holder, &hold.terms, context);
         }
-        answer
+        evaluation
     }
 
     /// Evaluates all flags of a set. The client may use none of them, so this is no exposure.
@@ -220,7 +231,7 @@ impl LiveFlags {
         &self,
         set: &'s LiveSet,
         context: &Value,
-    ) -> Vec<(&'s Flag, Answer<'s>)> {
+    ) -> Vec<(&'s Flag, FlagEvaluation<'s>)> {
         let time = self.time();
         let all: Vec<_> = set
             .flags
@@ -230,7 +241,7 @@ impl LiveFlags {
         self.usage().count(
             &set.name,
             all.iter()
-                .map(|(flag, answer)| (flag.key(), answer.variant, Counts::BULK)),
+                .map(|(flag, evaluation)| (flag.key(), evaluation.variant, Counts::BULK)),
         );
         all
     }
@@ -288,7 +299,8 @@ impl LiveFlags {
     /// Fails if the set or the version is not found.
     pub async fn set(&self, name: &str, at_least: Option<u64>) -> Result<Arc<LiveSet>, Problem> {
         let at_least = at_least.filter(|_| !planted!(self.mutant(), OlderVersionTold));
-        let is_enough = |set: &Arc<LiveSet>| at_least.is_none_or(|wanted| set.version >= wanted);
+        let is_enough =
+            |set: &Arc<LiveSet>| at_least.is_none_or(|min_version| set.version >= min_version);
         let known = self.sets().await?.get(name).cloned();
         if let Some(set) = known.filter(is_enough) {
             return Ok(set);
@@ -390,7 +402,7 @@ impl LiveFlags {
 
     /// Fetches changes from the cluster, unless another fetch has started since `since`.
     async fn confirm(&self, since: Moment) -> Result<(), Problem> {
-        let _asking = self.0.asking.lock().await;
+        let _guard = self.0.refresh_lock.lock().await;
         let (confirmed, failed) = {
             let state = self.state();
             (state.confirmed, state.failed)
@@ -412,8 +424,8 @@ impl LiveFlags {
         } else {
             Consistency::Linearizable
         };
-        let look = host.timeout(FRESH, self.look(consistency));
-        let mut looked = look.await.unwrap_or_else(|_| Err(silent()));
+        let refresh = host.timeout(FRESH, self.load_changes(consistency));
+        let mut looked = refresh.await.unwrap_or_else(|_| Err(silent()));
         if confirmed.is_some() && planted!(self.mutant(), SilenceForgiven) {
             looked = Ok(());
         }
@@ -426,7 +438,7 @@ impl LiveFlags {
     }
 
     /// Loads new changes from the tables.
-    async fn look(&self, consistency: Consistency) -> Result<(), Problem> {
+    async fn load_changes(&self, consistency: Consistency) -> Result<(), Problem> {
         let known = self.0.sets.borrow().clone();
         let last = self
             .0
@@ -479,7 +491,7 @@ impl LiveFlags {
                 types: OnceLock::new(),
                 projects: OnceLock::new(),
                 written: Default::default(),
-                draws: self.0.backend.host.unix_time().as_nanos().into(),
+                rng: self.0.backend.host.unix_time().as_nanos().into(),
                 is_salted: planted!(self.mutant(), SaltedByVersion),
             };
             all.insert(name, Arc::new(live));
@@ -503,14 +515,14 @@ impl LiveFlags {
             loop {
                 changed.mark_unchanged();
                 // On failure, the next change or cluster read catches up.
-                let _ = own.look(Consistency::Stale).await;
-                backend.host.sleep(LOOK).await;
-                let news = backend.host.timeout(QUIET, changed.changed()).await;
+                let _ = own.load_changes(Consistency::Stale).await;
+                backend.host.sleep(MIN_REFRESH_INTERVAL).await;
+                let notified = backend.host.timeout(QUIET, changed.changed()).await;
                 let mut state = own.state();
                 let is_quiet = state
                     .followed
                     .is_none_or(|at| backend.host.now().since(at) > QUIET);
-                if is_quiet || matches!(news, Ok(Err(_))) {
+                if is_quiet || matches!(notified, Ok(Err(_))) {
                     state.followed = None;
                     return;
                 }

@@ -3,7 +3,7 @@
 use crate::{
     DEFAULT_SET, LiveSet, Mutant,
     api::{EVALUATES, live},
-    audience::{News, listen},
+    audience::{EventFormat, listen},
 };
 use data_encoding::BASE64URL_NOPAD;
 use holdfast_api::{
@@ -16,7 +16,7 @@ use holdfast_api::{
         Access, BodyLimit, Call, Content, Effect, Head, Operation, Path, Reply, RequestBody, Run,
     },
 };
-use holdfast_flags::{Answer, ErrorCode, Flag};
+use holdfast_flags::{ErrorCode, Flag, FlagEvaluation};
 use holdfast_planted::planted;
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
 use serde::{Deserialize, Serialize, Serializer, de::DeserializeOwned};
@@ -27,10 +27,10 @@ use sha2::{Digest, Sha256};
 const SELECTOR: &str = "flagd-selector";
 
 /// Evaluates a flag.
-pub(crate) const ONE: Path = Path {
+pub(crate) const EVALUATE_FLAG: Path = Path {
     template: "/ofrep/v1/evaluate/flags/{+key}",
     operations: &[operation("ofrepEvaluate", Method::POST, |call| {
-        Box::pin(one(call))
+        Box::pin(evaluate_flag(call))
     })],
     ..PATH
 };
@@ -121,16 +121,21 @@ impl Serialize for Notes<'_> {
 }
 
 impl<'a> Evaluation<'a> {
-    fn new(set: &'a LiveSet, key: &'a str, flag: Option<&'a Flag>, answer: &'a Answer<'a>) -> Self {
-        let error = answer.error.as_ref();
+    fn new(
+        set: &'a LiveSet,
+        key: &'a str,
+        flag: Option<&'a Flag>,
+        evaluation: &'a FlagEvaluation<'a>,
+    ) -> Self {
+        let error = evaluation.error.as_ref();
         Evaluation {
             key,
-            value: answer.value,
-            reason: error.is_none().then_some(answer.reason.as_str()),
+            value: evaluation.value,
+            reason: error.is_none().then_some(evaluation.reason.as_str()),
             // Clients require a variant even when the caller's default applies.
             variant: error
                 .is_none()
-                .then_some(answer.variant.unwrap_or_default()),
+                .then_some(evaluation.variant.unwrap_or_default()),
             error_code: error.map(|(code, _)| code.as_str()),
             error_details: error.map(|(_, message)| message.as_str()),
             metadata: Notes(
@@ -203,11 +208,11 @@ pub(crate) fn finish(mut query: Query) -> Result<(), Problem> {
 }
 
 /// Evaluates a flag.
-async fn one(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+async fn evaluate_flag(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let key = String::from_utf8_lossy(&call.path.get("key")).into_owned();
     let context = match context(&mut call).await? {
         Ok(context) => context,
-        Err(refused) => return Ok(refused),
+        Err(response) => return Ok(response),
     };
     finish(Query::parse(call.head.uri.query())?)?;
     let name = selected(&call.head.headers, "");
@@ -221,13 +226,13 @@ async fn one(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         }
         set => set?,
     };
-    let answer = live(call.parts).expose(&set, &key, &context);
-    let status = match &answer.error {
+    let result = live(call.parts).expose(&set, &key, &context);
+    let status = match &result.error {
         None => StatusCode::OK,
         Some((ErrorCode::FlagNotFound, _)) => StatusCode::NOT_FOUND,
         Some(_) => StatusCode::BAD_REQUEST,
     };
-    let evaluation = Evaluation::new(&set, &key, set.flags.get(&key), &answer);
+    let evaluation = Evaluation::new(&set, &key, set.flags.get(&key), &result);
     let body = serde_json::to_string(&evaluation).expect("replies encode");
     Ok(response(status, body))
 }
@@ -235,22 +240,22 @@ async fn one(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
 /// Evaluates all flags.
 async fn all(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let mut query = Query::parse(call.head.uri.query())?;
-    let wanted = query.text("flagConfigEtag")?;
+    let min_version = query.text("flagConfigEtag")?;
     let _ = query.text("flagConfigLastModified")?;
     finish(query)?;
-    let wanted = wanted.and_then(|etag| etag.trim_matches('"').parse().ok());
+    let min_version = min_version.and_then(|etag| etag.trim_matches('"').parse().ok());
     let context = match context(&mut call).await? {
         Ok(context) => context,
-        Err(refused) => return Ok(refused),
+        Err(response) => return Ok(response),
     };
     let headers = &call.head.headers;
     let name = selected(headers, "");
     call.check_name(name)?;
-    let set = live(call.parts).set(name, wanted).await?;
-    let answers = live(call.parts).evaluate_all(&set, &context);
-    let flags: Vec<Evaluation<'_>> = answers
+    let set = live(call.parts).set(name, min_version).await?;
+    let evaluations = live(call.parts).evaluate_all(&set, &context);
+    let flags: Vec<Evaluation<'_>> = evaluations
         .iter()
-        .map(|(flag, answer)| Evaluation::new(&set, flag.key(), Some(flag), answer))
+        .map(|(flag, evaluation)| Evaluation::new(&set, flag.key(), Some(flag), evaluation))
         .collect();
     // Browsers cannot add headers to this request. The stream starts with the changes since this response.
     let own = percent_encode(name.as_bytes());
@@ -300,8 +305,8 @@ async fn events(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let seen = last_event_id(&call.head.headers)?.or(shown);
     let seen = seen.filter(|_| !planted!(live(call.parts).mutant(), ResumedFromNow));
     let known = seen.unwrap_or(known);
-    let news = News::Events(None, |id| {
+    let format = EventFormat::Events(None, |id| {
         json!({"type": "refetchEvaluation", "etag": id}).to_string()
     });
-    listen(live(call.parts), name, known, news)
+    listen(live(call.parts), name, known, format)
 }

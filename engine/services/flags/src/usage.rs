@@ -187,7 +187,7 @@ impl Usage {
                     .await;
                 result = proposed
                     .map(drop)
-                    .map_err(|error| self.backend.not_carried_out(error));
+                    .map_err(|error| self.backend.not_applied(error));
                 is_counted = result
                     .as_ref()
                     .err()

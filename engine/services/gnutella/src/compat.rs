@@ -9,3 +9,7 @@ impl Gnutella {
         self.warnings()
     }
 }
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `check_directories`")]
+pub use crate::check_directories as check_folders;

@@ -136,7 +136,7 @@ impl GnutellaSection {
             "gnutella.peers may list at most 64 hosts"
         } else if self
             .advertise
-            .is_some_and(|told| told.ip().is_unspecified() || told.port() == 0)
+            .is_some_and(|address| address.ip().is_unspecified() || address.port() == 0)
         {
             "gnutella.advertise must be an address and port that peers can connect to"
         } else if self.folders.iter().any(is_odd) {
@@ -175,10 +175,10 @@ pub struct Settings {
 
 impl Settings {
     /// Returns settings for running the service standalone, outside a node.
-    pub fn new(section: GnutellaSection, folder: PathBuf) -> Settings {
+    pub fn new(section: GnutellaSection, directory: PathBuf) -> Settings {
         Settings {
             section,
-            folder,
+            folder: directory,
             private_signs: Vec::new(),
             blobs: None,
             mutant: None,

@@ -1,6 +1,6 @@
 //! Starts Gnutella if `gnutella.listen` is set.
 
-use crate::{Gnutella, GnutellaSection, Settings, api::SERVICE, check_folders};
+use crate::{Gnutella, GnutellaSection, Settings, api::SERVICE, check_directories};
 use holdfast_api::launch::{LaunchError, Launcher, Manifest, NodeSettings, StartContext, Step};
 use holdfast_host::{BoxFuture, Host};
 use std::net::SocketAddr;
@@ -57,9 +57,9 @@ impl Launcher for GnutellaSection {
     }
 
     fn warnings<'a>(&'a self, host: &'a Host) -> BoxFuture<'a, Vec<String>> {
-        let folders = self.listen.map_or_else(Vec::new, |_| self.folders.clone());
+        let directories = self.listen.map_or_else(Vec::new, |_| self.folders.clone());
         let private = DATA_DIRECTORY_FILES.map(str::to_owned);
-        Box::pin(host.blocking(move |disk| check_folders(disk, &folders, &private)))
+        Box::pin(host.blocking(move |disk| check_directories(disk, &directories, &private)))
     }
 
     fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {

@@ -1,6 +1,6 @@
 //! The listener on the single port. It dispatches each connection by its first bytes.
 
-use crate::{metrics::add, overlay, places::Place, push, service::Shared, upload};
+use crate::{connection_limits::Slot, metrics::add, overlay, push, service::Shared, upload};
 use holdfast_host::{Listener, Stream};
 use std::{
     net::{SocketAddr, SocketAddrV4},
@@ -33,16 +33,16 @@ pub(crate) async fn run(shared: Arc<Shared>, mut listener: Listener) {
     loop {
         match listener.accept().await {
             Ok(_)
-                if shared.callers.taken() + shared.overlay.sockets() >= shared.section.sockets =>
+                if shared.callers.in_use() + shared.overlay.sockets() >= shared.section.sockets =>
             {
-                add(&shared.counters.callers_refused, 1)
+                add(&shared.counters.callers_rejected, 1)
             }
             Ok((stream, SocketAddr::V4(address))) => match shared.callers.take(*address.ip()) {
-                Some(place) => shared.spawn(
+                Some(slot) => shared.spawn(
                     "gnutella-caller",
-                    answer(shared.clone(), stream, address, place),
+                    handle_connection(shared.clone(), stream, address, slot),
                 ),
-                None => add(&shared.counters.callers_refused, 1),
+                None => add(&shared.counters.callers_rejected, 1),
             },
             Ok(_) => {}
             Err(error) => {
@@ -53,18 +53,23 @@ pub(crate) async fn run(shared: Arc<Shared>, mut listener: Listener) {
     }
 }
 
-async fn answer(shared: Arc<Shared>, mut stream: Stream, address: SocketAddrV4, _place: Place) {
+async fn handle_connection(
+    shared: Arc<Shared>,
+    mut stream: Stream,
+    address: SocketAddrV4,
+    _slot: Slot,
+) {
     let Ok(Some((caller, read))) = shared
         .host
         .timeout(GREETING_TIMEOUT, greeting(&mut stream))
         .await
     else {
-        return add(&shared.counters.callers_refused, 1);
+        return add(&shared.counters.callers_rejected, 1);
     };
     match caller {
         Caller::Servent => overlay::accept(&shared, stream, address, read),
         Caller::Downloader => upload::serve(shared, stream, *address.ip(), read.into()).await,
-        Caller::Giver => shared.pushes.given(&read, stream),
+        Caller::Giver => shared.pushes.deliver(&read, stream),
     }
 }
 

@@ -10,8 +10,8 @@ pub(crate) struct Counters {
     pub sent_bytes: AtomicU64,
     pub uploaded_bytes: AtomicU64,
     pub downloaded_bytes: AtomicU64,
-    pub uploads_refused: AtomicU64,
-    pub callers_refused: AtomicU64,
+    pub uploads_rejected: AtomicU64,
+    pub callers_rejected: AtomicU64,
     pub wrong_hashes: AtomicU64,
 }
 
@@ -41,12 +41,12 @@ impl Counters {
             (
                 "holdfast_gnutella_uploads_refused_total",
                 "Upload requests rejected because no slot was free.",
-                &self.uploads_refused,
+                &self.uploads_rejected,
             ),
             (
                 "holdfast_gnutella_callers_refused_total",
                 "Incoming connections dropped for sending nothing, using another protocol, or exceeding the limit.",
-                &self.callers_refused,
+                &self.callers_rejected,
             ),
             (
                 "holdfast_gnutella_wrong_hashes_total",
@@ -96,7 +96,7 @@ impl Gnutella {
         page.gauge(
             "holdfast_gnutella_uploads",
             "Upload slots in use.",
-            shared.slots.taken() as f64,
+            shared.slots.in_use() as f64,
         );
         page.family(
             "holdfast_gnutella_downloads",

@@ -35,7 +35,7 @@ fn servent_of(greeting: &[u8]) -> Option<[u8; 16]> {
 
 impl Pushes {
     /// Hands a stream to the download that requested it, or closes it.
-    pub fn given(&self, greeting: &[u8], stream: Stream) {
+    pub fn deliver(&self, greeting: &[u8], stream: Stream) {
         let (servent, mut waiting) = (servent_of(greeting), lock(&self.0));
         if let Some(at) = waiting
             .iter()
@@ -47,11 +47,11 @@ impl Pushes {
 }
 
 /// Sends a push request to a source and waits for it to connect back.
-pub(crate) async fn ask(shared: &Shared, source: &Source) -> Result<Stream, &'static str> {
+pub(crate) async fn request(shared: &Shared, source: &Source) -> Result<Stream, &'static str> {
     if shared.section.firewalled {
         return Err("push is not possible because this node is firewalled");
     }
-    let (taker, given) = oneshot::channel();
+    let (taker, incoming) = oneshot::channel();
     {
         let mut waiting = lock(&shared.pushes.0);
         waiting.retain(|(_, taker)| !taker.is_closed());
@@ -60,8 +60,8 @@ pub(crate) async fn ask(shared: &Shared, source: &Source) -> Result<Stream, &'st
     if !shared.overlay.push(source) {
         return Err("no route for a push request");
     }
-    let given = shared.host.timeout(TIMEOUT, given).await;
-    given
+    let incoming = shared.host.timeout(TIMEOUT, incoming).await;
+    incoming
         .ok()
         .and_then(Result::ok)
         .ok_or("no connection received after a push request")
@@ -69,8 +69,8 @@ pub(crate) async fn ask(shared: &Shared, source: &Source) -> Result<Stream, &'st
 
 /// Handles a Push: connects to the downloader and serves its requests on that stream.
 pub(crate) fn call_back(shared: &Arc<Shared>, own: Guid, index: u32, address: SocketAddrV4) {
-    let Some(place) = shared.callers.take(*address.ip()) else {
-        return add(&shared.counters.callers_refused, 1);
+    let Some(slot) = shared.callers.take(*address.ip()) else {
+        return add(&shared.counters.callers_rejected, 1);
     };
     let catalog = shared.shares.catalog();
     let name = catalog
@@ -84,7 +84,7 @@ pub(crate) fn call_back(shared: &Arc<Shared>, own: Guid, index: u32, address: So
     );
     let own = shared.clone();
     shared.spawn("gnutella-give", async move {
-        let _place = place;
+        let _slot = slot;
         let call = own.host.timeout(TIMEOUT, async {
             let mut stream = own.host.network.connect(address.into()).await?;
             stream.write_all(greeting.as_bytes()).await?;

@@ -61,11 +61,11 @@ impl FromStr for Magnet {
             .filter(|(scheme, _)| scheme.eq_ignore_ascii_case("magnet:"));
         // A link that was copied from a page's source has `&amp;`.
         let Some(query) = link.map(|(_, query)| query.replace("&amp;", "&")) else {
-            let wrong = format!(
+            let message = format!(
                 "`{text:.80}` is not a valid SHA-1: expected 32 base32 characters, 40 hex digits, or a magnet link"
             );
             return Ok(Magnet {
-                hash: text.trim().parse().map_err(|_| Error::Invalid(wrong))?,
+                hash: text.trim().parse().map_err(|_| Error::Invalid(message))?,
                 name: None,
             });
         };
@@ -82,10 +82,10 @@ impl FromStr for Magnet {
                     .into_owned()
             })
         };
-        let wrong = "the magnet link has no `xt=urn:sha1:` or `xt=urn:bitprint:`; BitTorrent links cannot be used with Gnutella";
+        let message = "the magnet link has no `xt=urn:sha1:` or `xt=urn:bitprint:`; BitTorrent links cannot be used with Gnutella";
         let hash = values("xt").find_map(|urn| urn.parse().ok());
         Ok(Magnet {
-            hash: hash.ok_or_else(|| Error::Invalid(wrong.to_owned()))?,
+            hash: hash.ok_or_else(|| Error::Invalid(message.to_owned()))?,
             name: values("dn").next(),
         })
     }

@@ -2,11 +2,11 @@
 
 use crate::{
     BlobStore, Error, GnutellaSection, Mutant, Settings, StartError,
+    connection_limits::Slots,
     download::{self, Downloads},
     listener,
     metrics::Counters,
     overlay::{self, Overlay},
-    places::Places,
     push::Pushes,
     search::Searches,
     share::{Shares, scan},
@@ -31,7 +31,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) struct Shared {
     pub host: Host,
     pub section: GnutellaSection,
-    pub folder: PathBuf,
+    pub directory: PathBuf,
     pub address: SocketAddrV4,
     pub blobs: Option<Arc<dyn BlobStore>>,
     pub mutant: Option<Mutant>,
@@ -41,8 +41,8 @@ pub(crate) struct Shared {
     pub searches: Searches,
     pub downloads: Downloads,
     pub pushes: Pushes,
-    pub callers: Places,
-    pub slots: Places,
+    pub callers: Slots,
+    pub slots: Slots,
     pub counters: Counters,
 }
 
@@ -93,7 +93,7 @@ impl Gnutella {
         let (shares, downloads, remembered) = opened.await?;
         let Settings {
             section,
-            folder,
+            folder: directory,
             blobs,
             mutant,
             ..
@@ -101,10 +101,10 @@ impl Gnutella {
         let shared = Arc::new_cyclic(|shared| Shared {
             host: host.clone(),
             overlay: Overlay::new(host, shared.clone(), &section, address, remembered),
-            slots: Places::new(section.upload_slots, section.upload_slots.div_ceil(2)),
-            callers: Places::new(MAX_CALLERS.0, MAX_CALLERS.1),
+            slots: Slots::new(section.upload_slots, section.upload_slots.div_ceil(2)),
+            callers: Slots::new(MAX_CALLERS.0, MAX_CALLERS.1),
             section,
-            folder,
+            directory,
             address,
             blobs,
             mutant,

@@ -11,14 +11,14 @@ const MAX_BYTES: u64 = 256 << 20;
 
 pub(crate) fn save(
     disk: &mut dyn Disk,
-    folder: &Path,
+    directory: &Path,
     name: &str,
     value: &impl Serialize,
 ) -> io::Result<()> {
     let mut bytes = postcard::to_extend(value, vec![VERSION]).map_err(io::Error::other)?;
     bytes.extend(name.as_bytes());
     bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
-    write_durably(disk, folder, name, &bytes)
+    write_durably(disk, directory, name, &bytes)
 }
 
 /// Reads a file. Returns the default value if it is missing, and `InvalidData` if it is corrupt.

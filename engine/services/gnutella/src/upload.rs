@@ -2,8 +2,8 @@
 
 use crate::{
     ByteRange,
+    connection_limits::Slot,
     metrics::add,
-    places::Place,
     service::{AGENT, Shared},
     share::{Catalog, Item},
     tasks::lock,
@@ -26,7 +26,7 @@ use tokio::sync::mpsc;
 pub(crate) const CONTENT_URN: &str = "x-gnutella-content-urn";
 const NAME_ESCAPES: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_');
 /// Chunk size for disk reads.
-const PIECE_BYTES: u64 = 256 << 10;
+const CHUNK_BYTES: u64 = 256 << 10;
 const MAX_BUFFER_BYTES: usize = 16 << 10;
 /// Timeout for receiving a request head.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(15);
@@ -38,7 +38,7 @@ const RETRY_AFTER_SECONDS: u32 = 5;
 struct Upload {
     shared: Arc<Shared>,
     client: Ipv4Addr,
-    slot: Mutex<Option<Place>>,
+    slot: Mutex<Option<Slot>>,
 }
 
 /// Serves the requests on a stream. `before` holds the bytes already read from it.
@@ -53,7 +53,7 @@ pub(crate) async fn serve(shared: Arc<Shared>, stream: Stream, client: Ipv4Addr,
     let service = service_fn(move |request: http::Request<_>| {
         let (upload, head) = (upload.clone(), request.into_parts().0);
         async move {
-            let mut response = upload.answer(&head).await;
+            let mut response = upload.respond(&head).await;
             response
                 .headers_mut()
                 .insert(header::SERVER, HeaderValue::from_static(AGENT));
@@ -129,7 +129,7 @@ fn headers_of(item: &Item, length: u64, tag: String) -> [(header::HeaderName, He
 }
 
 impl Upload {
-    async fn answer(&self, head: &Parts) -> Response<ReplyBody> {
+    async fn respond(&self, head: &Parts) -> Response<ReplyBody> {
         let shared = &self.shared;
         if ![Method::GET, Method::HEAD].contains(&head.method) {
             return empty(
@@ -163,7 +163,7 @@ impl Upload {
         };
         let is_get = head.method == Method::GET;
         if is_get && !self.take_slot() {
-            add(&shared.counters.uploads_refused, 1);
+            add(&shared.counters.uploads_rejected, 1);
             let retry = (header::RETRY_AFTER, RETRY_AFTER_SECONDS.to_string());
             return empty(
                 StatusCode::SERVICE_UNAVAILABLE,
@@ -171,14 +171,14 @@ impl Upload {
             );
         }
         // The first read also checks that the file has not changed since it was hashed.
-        let Ok(piece) = read(shared, &item, start, if is_get { end } else { start }).await else {
+        let Ok(chunk) = read(shared, &item, start, if is_get { end } else { start }).await else {
             return empty(StatusCode::NOT_FOUND, &[]);
         };
         response
             .headers_mut()
             .extend(headers_of(&item, end - start, tag));
         if is_get {
-            *response.body_mut() = self.body(item, piece, start, end);
+            *response.body_mut() = self.body(item, chunk, start, end);
         }
         response
     }
@@ -190,13 +190,13 @@ impl Upload {
     }
 
     fn body(&self, item: Item, first: Bytes, mut at: u64, end: u64) -> ReplyBody {
-        let (pieces, body) = mpsc::channel(1);
+        let (chunks, body) = mpsc::channel(1);
         let shared = self.shared.clone();
         self.shared.spawn("gnutella-upload", async move {
-            let mut piece = Ok(first);
+            let mut chunk = Ok(first);
             loop {
-                let length = piece.as_ref().map_or(0, |piece| piece.len() as u64);
-                if pieces.send(piece).await.is_err() {
+                let length = chunk.as_ref().map_or(0, |chunk| chunk.len() as u64);
+                if chunks.send(chunk).await.is_err() {
                     return;
                 }
                 add(&shared.counters.uploaded_bytes, length);
@@ -204,7 +204,7 @@ impl Upload {
                 if length == 0 || at >= end {
                     return;
                 }
-                piece = read(&shared, &item, at, end).await;
+                chunk = read(&shared, &item, at, end).await;
             }
         });
         ReplyBody::Fallible(body)
@@ -212,7 +212,7 @@ impl Upload {
 }
 
 async fn read(shared: &Shared, item: &Item, at: u64, end: u64) -> Result<Bytes, BrokenOff> {
-    let length = (end - at).min(PIECE_BYTES) as usize;
+    let length = (end - at).min(CHUNK_BYTES) as usize;
     let read = item.origin.read(shared, at, length).await;
     read.map_err(|error| {
         tracing::debug!(name = item.file.name, %error, "failed to serve Gnutella file");

@@ -19,12 +19,12 @@ mod upgrader;
 mod worker;
 
 pub use apply::Invoices;
-pub use course::pause_after_recovery;
 pub use holdfast_invoices_state::types;
+pub use interlock::pause_after_recovery;
 pub use launch::MANIFEST;
 pub use mutant::{CheckMutant, Mutant};
 pub use query::{Backlog, backlog};
 pub use section::{InvoicesSection, PdfSection, Secret};
 pub use worker::{Books, NotBooked, Outside, Worker, stripe_signature};
 
-use holdfast_invoices_state::{apply, command, course, mutant, store, stripe, upgrade};
+use holdfast_invoices_state::{apply, command, interlock, mutant, store, stripe, upgrade};

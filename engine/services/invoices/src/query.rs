@@ -2,7 +2,7 @@
 
 use crate::{
     Mutant,
-    course::Bearing,
+    interlock::Bearing,
     store::{self, Placed, TaskRow, word},
     stripe::{self, account::Progress},
     types::{Status, Summary, TaskState},
@@ -35,15 +35,15 @@ pub(crate) struct Filter {
 }
 
 impl Filter {
-    fn admits(&self, it: &Summary) -> bool {
-        self.status.is_none_or(|status| status == it.status)
+    fn admits(&self, summary: &Summary) -> bool {
+        self.status.is_none_or(|status| status == summary.status)
             && self
                 .customer
                 .as_ref()
-                .is_none_or(|customer| *customer == it.customer)
-            && (!self.is_unpaid || it.open > 0)
-            && self.since.is_none_or(|since| since <= it.issue_date)
-            && self.until.is_none_or(|until| it.issue_date <= until)
+                .is_none_or(|customer| *customer == summary.customer)
+            && (!self.is_unpaid || summary.open > 0)
+            && self.since.is_none_or(|since| since <= summary.issue_date)
+            && self.until.is_none_or(|until| summary.issue_date <= until)
     }
 
     /// Finds row ids below `before` using the best index, newest first. Returns them and the lowest row id scanned.
@@ -51,31 +51,34 @@ impl Filter {
         &self,
         tables: Reader<'_>,
         before: i64,
-        most: usize,
+        limit: usize,
     ) -> Result<(Vec<i64>, i64), SqlError> {
-        let (place, most) = (|row: &holdfast_tables::Row<'_>| row.get(0), most as i64);
+        let (row_id, limit) = (|row: &holdfast_tables::Row<'_>| row.get(0), limit as i64);
         let mut floor = 0;
         let found: Vec<i64> = if let Some(search) = &self.search {
             floor = (before - SEARCHED).max(0);
             let sql = "SELECT place FROM invoices_words WHERE place < ?1 AND place >= ?4 AND instr(words, ?3) ORDER BY place DESC LIMIT ?2";
-            tables.all(sql, params![before, most, search, floor], place)?
+            tables.all(sql, params![before, limit, search, floor], row_id)?
         } else if let Some(customer) = &self.customer {
             let sql = "SELECT place FROM invoices WHERE customer = ?3 AND place < ?1 ORDER BY place DESC LIMIT ?2";
-            tables.all(sql, params![before, most, customer], place)?
+            tables.all(sql, params![before, limit, customer], row_id)?
         } else if let Some(status) = &self.status {
             let sql = "SELECT place FROM invoices WHERE status = ?3 AND place < ?1 ORDER BY place DESC LIMIT ?2";
-            tables.all(sql, params![before, most, word(status)], place)?
+            tables.all(sql, params![before, limit, word(status)], row_id)?
         } else if self.is_unpaid {
             let sql = "SELECT place FROM invoices INDEXED BY invoices_unpaid WHERE open > 0 AND place < ?1 ORDER BY place DESC LIMIT ?2";
-            tables.all(sql, [before, most], place)?
+            tables.all(sql, [before, limit], row_id)?
         } else {
             tables.all(
                 "SELECT place FROM invoices_words WHERE place < ?1 ORDER BY place DESC LIMIT ?2",
-                [before, most],
-                place,
+                [before, limit],
+                row_id,
             )?
         };
-        let reached = found.last().filter(|_| found.len() as i64 == most).copied();
+        let reached = found
+            .last()
+            .filter(|_| found.len() as i64 == limit)
+            .copied();
         Ok((found, reached.unwrap_or(floor)))
     }
 }
@@ -93,17 +96,17 @@ pub(crate) fn invoices(
         [],
         |row| row.get(0),
     )?;
-    let (places, reached) =
+    let (row_ids, reached) =
         filter.candidates(tables, before.unwrap_or(end).clamp(0, end), DECODED)?;
     let mut page = Vec::new();
-    for place in places {
+    for row_id in row_ids {
         let Some(Placed { summary, .. }) =
-            store::at(tables, place)?.filter(|found| filter.admits(&found.summary))
+            store::at(tables, row_id)?.filter(|found| filter.admits(&found.summary))
         else {
             continue;
         };
         if page.len() == limit {
-            return Ok((page, Some(place + 1)));
+            return Ok((page, Some(row_id + 1)));
         }
         page.push(summary);
     }
@@ -116,7 +119,7 @@ pub(crate) struct Due {
     /// Whether a task, an invoice or a subscription is due.
     pub is_due: bool,
     pub has_waiting: bool,
-    pub has_held: bool,
+    pub has_on_hold: bool,
 }
 
 pub(crate) fn due(tables: Reader<'_>, now: u64, mutant: Option<Mutant>) -> Result<Due, SqlError> {
@@ -126,20 +129,23 @@ pub(crate) fn due(tables: Reader<'_>, now: u64, mutant: Option<Mutant>) -> Resul
                   EXISTS (SELECT 1 FROM invoices_tasks WHERE retry_at IS NOT NULL),
                   EXISTS (SELECT 1 FROM invoices_tasks WHERE state <> 'done' AND state = 'held')";
     let Bearing {
-        course,
+        billing_state,
         today,
-        brake,
+        pause_reason,
         ..
     } = Bearing::read(tables, now, mutant)?;
-    let is_new = course.is_some_and(|course| course.day < today);
+    let is_new = billing_state.is_some_and(|billing_state| billing_state.day < today);
     tables.one(
         sql,
-        params![brake.is_none().then(|| today.number()), now.cast_signed()],
+        params![
+            pause_reason.is_none().then(|| today.number()),
+            now.cast_signed()
+        ],
         |row| {
             Ok(Due {
                 is_due: is_new || row.get(0)?,
                 has_waiting: row.get(1)?,
-                has_held: row.get(2)?,
+                has_on_hold: row.get(2)?,
             })
         },
     )
@@ -160,7 +166,7 @@ pub fn backlog<'a>(host: &Host, tables: &'a TablesHandle) -> BoxFuture<'a, Optio
     let read = move |tables: Reader<'_>| {
         let mut backlog = Backlog {
             tasks: Vec::new(),
-            trouble: most_urgent_warning(tables, now)?,
+            trouble: top_warning(tables, now)?,
         };
         for state in ["queued", "running", "waiting", "held", "failed"] {
             let sql = "SELECT count(*) FROM (SELECT 1 FROM invoices_tasks WHERE state <> 'done' AND state = ?1 LIMIT 10000)";
@@ -177,9 +183,9 @@ pub fn backlog<'a>(host: &Host, tables: &'a TablesHandle) -> BoxFuture<'a, Optio
 }
 
 /// Returns the most urgent problem that needs operator action.
-fn most_urgent_warning(tables: Reader<'_>, now: u64) -> Result<Option<String>, SqlError> {
-    if let Some(brake) = Bearing::read(tables, now, None)?.brake {
-        return Ok(Some(brake));
+fn top_warning(tables: Reader<'_>, now: u64) -> Result<Option<String>, SqlError> {
+    if let Some(pause_reason) = Bearing::read(tables, now, None)?.pause_reason {
+        return Ok(Some(pause_reason));
     }
     let sql = "SELECT id, body ->> 'fault' FROM invoices_subscriptions WHERE is_stuck LIMIT 1";
     if let Some((id, fault)) = tables.first(sql, [], |row| {
@@ -194,26 +200,31 @@ fn most_urgent_warning(tables: Reader<'_>, now: u64) -> Result<Option<String>, S
                    AND NOT (state = 'waiting' AND instr(ifnull(body ->> 'reason', ''), ?2) = 1 AND body ->> 'delays' < ?3)
                    ORDER BY id LIMIT 1";
         let values = params![word(&state), PROCESSING, MAX_PROCESSING_DELAYS];
-        let Some(TaskRow { place, task, .. }) = tables.first(sql, values, store::task_row)? else {
+        let Some(TaskRow {
+            invoice_row_id,
+            task,
+            ..
+        }) = tables.first(sql, values, store::task_row)?
+        else {
             continue;
         };
-        let (seconds, why) = (
+        let (seconds, reason) = (
             now.saturating_sub(task.since) / 1_000_000_000,
             task.reason.unwrap_or_default(),
         );
-        let how = match state {
+        let description = match state {
             TaskState::Running if seconds < SLOW_SECONDS => continue,
             TaskState::Running => format!(
                 "has been running for {seconds} s. Check that its server responds and that all members have the same \
                  [invoices] and [ledger] settings."
             ),
-            TaskState::Waiting => format!("waits: {why}."),
-            _ => format!("has failed: {why}. Run `retry` or `drop-tasks` for the invoice."),
+            TaskState::Waiting => format!("waits: {reason}."),
+            _ => format!("has failed: {reason}. Run `retry` or `drop-tasks` for the invoice."),
         };
-        let subject = store::at(tables, place)?
+        let subject = store::at(tables, invoice_row_id)?
             .map_or(task.id, |found| format!("invoice {}", found.summary.name()));
         return Ok(Some(format!(
-            "the {} for {subject} {how} `engine invoices tasks` lists all tasks",
+            "the {} for {subject} {description} `engine invoices tasks` lists all tasks",
             task.work.name()
         )));
     }

@@ -128,10 +128,10 @@ impl Printer {
         invoice: &store::Placed,
     ) -> Result<Printable, SqlError> {
         let sql = "SELECT logo FROM invoices_documents WHERE place = ?1";
-        let logo: Option<String> = tables.one(sql, [invoice.place], |row| row.get(0))?;
+        let logo: Option<String> = tables.one(sql, [invoice.row_id], |row| row.get(0))?;
 
         // A participant id only routes a document, so one that was set after finalisation applies too.
-        let mut document = store::full_document(tables, invoice.place)?;
+        let mut document = store::full_document(tables, invoice.row_id)?;
         let seller: Option<SellerOptions> = store::any_record(tables, Seller::KIND, SELLER)?;
         let customer: Option<CustomerOptions> =
             store::any_record(tables, Customer::KIND, &invoice.summary.customer)?;
@@ -199,9 +199,9 @@ fn with_enclosing_period(document: &Document) -> Cow<'_, Document> {
         return Cow::Borrowed(document);
     };
     let periods = document.lines.iter().filter_map(|line| line.period);
-    let enclosing = periods.fold(own, |all, one| Period {
-        start: all.start.min(one.start),
-        end: all.end.max(one.end),
+    let enclosing = periods.fold(own, |all, period| Period {
+        start: all.start.min(period.start),
+        end: all.end.max(period.end),
     });
     if enclosing == own {
         return Cow::Borrowed(document);
@@ -450,12 +450,12 @@ pub fn validate_claimed(file: &[u8]) -> Result<Verdict, String> {
 
     let report = verdict.report;
     let (is_valid, syntax) = (report.is_valid(), report.syntax.to_string());
-    let findings = report.findings.into_iter().map(|one| Finding {
-        rule: one.rule.to_owned(),
-        is_fatal: one.is_fatal,
-        path: one.path,
-        line: one.line,
-        message: one.message,
+    let findings = report.findings.into_iter().map(|finding| Finding {
+        rule: finding.rule.to_owned(),
+        is_fatal: finding.is_fatal,
+        path: finding.path,
+        line: finding.line,
+        message: finding.message,
     });
     Ok(Verdict {
         validation: Validation {

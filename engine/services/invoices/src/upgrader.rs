@@ -30,7 +30,7 @@ async fn enable(tables: &TablesHandle) -> Result<(), CallError> {
 /// Rejects a request that needs the new rules while any member may be older.
 pub(crate) async fn require(backend: &Backend) -> Result<(), Problem> {
     let enabled = enable(&backend.tables).await;
-    enabled.map_err(|error| backend.not_carried_out(error))
+    enabled.map_err(|error| backend.not_applied(error))
 }
 
 /// Enables the new rules if all members support them.

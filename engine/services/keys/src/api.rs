@@ -5,8 +5,8 @@ use crate::{
     MAX_SCOPE_BYTES, NewKey, NewKeyRequest, Outcome, query, spelling,
 };
 use holdfast_api::{
-    Answer, Consistency, Grant, Grants, HandlerResult, Problem, ProblemKind as P, RequestContext,
-    Scope, Typed, UnknownScope,
+    Consistency, Grant, Grants, HandlerResult, Problem, ProblemKind as P, RequestContext, Scope,
+    Typed, TypedResponse, UnknownScope,
     backend::{COMMAND, READ},
     operations,
     page::{ListRequest, Position},
@@ -33,7 +33,7 @@ const DEFINITION: Service = Service {
             operations: &[List::OPERATION, Create::OPERATION],
         },
         Path {
-            template: ONE,
+            template: KEY_PATH,
             label: "key",
             parameters: &[],
             operations: &[Get::OPERATION, Revoke::OPERATION],
@@ -45,7 +45,7 @@ const DEFINITION: Service = Service {
 };
 
 const ALL: &str = "/v1/keys";
-const ONE: &str = "/v1/keys/{id}";
+const KEY_PATH: &str = "/v1/keys/{id}";
 
 /// The start of a page of keys.
 #[derive(Debug, Serialize, Deserialize)]
@@ -67,7 +67,7 @@ operations! {
             "List the cluster's API keys, newest first",
             "A page of keys.",
         )
-        .refusing(&[&[P::InvalidCursor], READ])
+        .with_errors(&[&[P::InvalidCursor], READ])
         .verb("list", &[]),
         header: "ID\tSCOPES\tSTATE\tNAME",
         show: |reply| reply.keys.iter().map(row).collect();
@@ -91,25 +91,25 @@ operations! {
             },
         )
         .with_body::<Self>("The key's scopes, name and expiry time.")
-        .refusing(&[&[P::QuotaReached], COMMAND])
+        .with_errors(&[&[P::QuotaReached], COMMAND])
         .verb("create", &[("scopes", "scope"), ("expires_at", "expires")]),
         show: show_create,
         fault: create_failure;
 
     /// Reads a key's name, scopes and times.
-    Get: GetRequest => ApiKeyInfo, at ONE, by get,
+    Get: GetRequest => ApiKeyInfo, at KEY_PATH, by get,
         Operation::read::<Self>(
             "keysGet",
             Scope::KEYS_READ,
             "Show an API key's metadata",
             "The key's metadata.",
         )
-        .refusing(&[&[P::NotFound], READ])
+        .with_errors(&[&[P::NotFound], READ])
         .verb("show", &[]),
         show: described;
 
     /// Revokes a key.
-    Revoke: RevokeRequest => (), at ONE, by revoke,
+    Revoke: RevokeRequest => (), at KEY_PATH, by revoke,
         Operation::change::<Self>(
             Method::DELETE,
             "keysRevoke",
@@ -120,43 +120,43 @@ operations! {
                  revocation, and watches opened with it then end.",
             ),
         )
-        .refusing(&[&[P::NotFound], COMMAND])
+        .with_errors(&[&[P::NotFound], COMMAND])
         .verb("revoke", &[]),
         show: |()| "revoked\n".to_owned();
 }
 
-async fn list(asked: RequestContext<'_>, request: ListRequest) -> HandlerResult<KeysReply> {
+async fn list(context: RequestContext<'_>, request: ListRequest) -> HandlerResult<KeysReply> {
     let read = |reader: Reader<'_>, from: Option<KeysPosition>, limit| {
         query::list(reader, from.map(|from| from.before), limit)
     };
     let position = |last: &KeyRecord| KeysPosition {
         before: last.number,
     };
-    let (found, next) = asked
+    let (found, next) = context
         .list(&request, query::MAX_PAGE, read, position)
         .await?;
     let reply = KeysReply {
         keys: found.into_iter().map(info).collect(),
         next: next.clone(),
     };
-    Ok(Answer::from(reply).then(next))
+    Ok(TypedResponse::from(reply).then(next))
 }
 
-async fn create(asked: RequestContext<'_>, request: NewKeyRequest) -> HandlerResult<CreatedKey> {
-    let grants = granted(&asked, &request.scopes)?;
-    let expires_at = expiry(&asked, request.expires_at.as_deref())?;
-    let key = ApiKey::generate(&mut asked.backend.host.rng("api-key"));
+async fn create(context: RequestContext<'_>, request: NewKeyRequest) -> HandlerResult<CreatedKey> {
+    let grants = granted(&context, &request.scopes)?;
+    let expires_at = expiry(&context, request.expires_at.as_deref())?;
+    let key = ApiKey::generate(&mut context.backend.host.rng("api-key"));
     let command = Command::Create(NewKey {
         id: key.id(),
         hash: key.hash(),
         name: request.name,
         scopes: grants.iter().map(spelling::stored).collect(),
         expires_at,
-        created_by: asked.identity.actor.to_string(),
+        created_by: context.identity.actor.to_string(),
     });
-    let carried = asked.propose::<Keys>(&command).await?;
-    let Outcome::Key(record) = carried.outcome.map_err(to_problem)?;
-    asked.backend.authenticator.forget(record.id);
+    let proposed = context.propose::<Keys>(&command).await?;
+    let Outcome::Key(record) = proposed.outcome.map_err(to_problem)?;
+    context.backend.authenticator.forget(record.id);
     let is_ours = record.id == key.id();
     let created = CreatedKey {
         key: is_ours.then(|| key.reveal().to_owned()),
@@ -169,10 +169,10 @@ async fn create(asked: RequestContext<'_>, request: NewKeyRequest) -> HandlerRes
         info: info(*record),
     };
     let location = format!("{ALL}/{}", created.info.id);
-    Ok(Answer::from(created)
+    Ok(TypedResponse::from(created)
         .with(header::LOCATION, location)
         .with(header::CACHE_CONTROL, "no-store")
-        .replayed(carried.replayed))
+        .replayed(proposed.replayed))
 }
 
 fn show_create(reply: &CreatedKey) -> String {
@@ -205,9 +205,9 @@ pub struct GetRequest {
     pub consistency: Consistency,
 }
 
-async fn get(asked: RequestContext<'_>, request: GetRequest) -> HandlerResult<ApiKeyInfo> {
+async fn get(context: RequestContext<'_>, request: GetRequest) -> HandlerResult<ApiKeyInfo> {
     let GetRequest { id, consistency } = request;
-    let read = asked
+    let read = context
         .backend
         .read_tables(consistency, move |reader| query::find(reader, id));
     let found = read.await?;
@@ -224,22 +224,22 @@ pub struct RevokeRequest {
 }
 
 async fn revoke(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     RevokeRequest { id }: RevokeRequest,
 ) -> HandlerResult<()> {
-    let carried = asked.propose::<Keys>(&Command::Revoke { id }).await;
+    let proposed = context.propose::<Keys>(&Command::Revoke { id }).await;
     // Evict the cached key even if the outcome is unknown; the next lookup reads its current state.
-    asked.backend.authenticator.forget(id);
-    let carried = carried?;
-    carried.outcome.map_err(to_problem)?;
-    Ok(Answer::from(()).replayed(carried.replayed))
+    context.backend.authenticator.forget(id);
+    let proposed = proposed?;
+    proposed.outcome.map_err(to_problem)?;
+    Ok(TypedResponse::from(()).replayed(proposed.replayed))
 }
 
 /// Returns the expiry time of a new key. It defaults to the caller's, and cannot be later.
-fn expiry(asked: &RequestContext<'_>, requested: Option<&str>) -> Result<Option<u64>, Problem> {
+fn expiry(context: &RequestContext<'_>, requested: Option<&str>) -> Result<Option<u64>, Problem> {
     let requested = requested.map(time::parse).transpose();
     let requested = requested.map_err(|error| invalid("expires_at", &error.to_string()))?;
-    let own = asked.identity.expires().map(|time| time.as_nanos());
+    let own = context.identity.expires().map(|time| time.as_nanos());
     if let Some(own) = own.filter(|own| requested > Some(*own)) {
         let detail = format!(
             "expires_at: a key cannot outlive its creator, which expires at {}",
@@ -251,8 +251,8 @@ fn expiry(asked: &RequestContext<'_>, requested: Option<&str>) -> Result<Option<
 }
 
 /// Parses the scopes for a new key. Rejects those that the caller does not have.
-fn granted(asked: &RequestContext<'_>, scopes: &[String]) -> Result<Grants, Problem> {
-    let known = &asked.backend.scopes;
+fn granted(context: &RequestContext<'_>, scopes: &[String]) -> Result<Grants, Problem> {
+    let known = &context.backend.scopes;
     let parsed = scopes.iter().map(|scope| Grant::parse_known(scope, known));
     let parsed: Result<Grants, UnknownScope> = parsed.collect();
     let grants = parsed.map_err(|error| invalid("scopes", &error.to_string()))?;
@@ -270,7 +270,7 @@ fn granted(asked: &RequestContext<'_>, scopes: &[String]) -> Result<Grants, Prob
     }
     grants
         .iter()
-        .try_for_each(|grant| asked.identity.check_grant(grant))?;
+        .try_for_each(|grant| context.identity.check_grant(grant))?;
     Ok(grants)
 }
 
@@ -336,6 +336,6 @@ fn to_problem(rejection: KeysError) -> Problem {
         // A very unlikely id collision; a retry generates a new id.
         KeysError::Taken(_) => Problem::new(P::Internal, detail),
         KeysError::Invalid { field, .. } => Problem::bad_request(detail).with("field", field),
-        KeysError::TooMany(most) => Problem::new(P::QuotaReached, detail).with("limit", most),
+        KeysError::TooMany(limit) => Problem::new(P::QuotaReached, detail).with("limit", limit),
     }
 }

@@ -27,13 +27,13 @@ mod tests {
 
     #[test]
     fn any_prefix_comes_back_as_it_was() {
-        for (text, kept) in [
+        for (text, expected) in [
             ("kv:read", "kv:read"),
             ("kv:*:app/", "kv:*:app_2f"),
             ("kv:read:A_b %ä", "kv:read:_41_5fb_20_25_c3_a4"),
         ] {
-            assert_eq!(stored(&text.parse().expect("a scope")), kept);
-            assert_eq!(written(kept), text);
+            assert_eq!(stored(&text.parse().expect("a scope")), expected);
+            assert_eq!(written(expected), text);
         }
     }
 }

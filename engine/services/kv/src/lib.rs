@@ -8,15 +8,17 @@
 //! The state machine is defined in `holdfast-kv-core`, and re-exported here.
 
 pub mod api;
+mod compat;
 pub mod etcd;
 mod retention;
 
+pub use compat::*;
 pub use etcd::{EtcdSection, member_id, peer_address};
 pub use holdfast_kv_core::{
     Compare, CompareWith, Comparison, DEFAULT_MEMORY_BYTES, Delete, EtcdMutant, Event, Events,
     KeyRange, KeyValue, Kv, KvCommand, KvError, KvOutcome, MAX_COMMAND_KEYS, MAX_COUNTED,
-    MAX_DELETED_BYTES, MAX_KEY_BYTES, MAX_OUTCOME_BYTES, MAX_TXN_ANSWER_BYTES, MAX_TXN_STEPS,
-    MAX_VALUE_BYTES, Mutant, Put, RangeLimits, RangeRead, RangeResult, Size, SnapshotPieces, Step,
+    MAX_DELETED_BYTES, MAX_KEY_BYTES, MAX_OUTCOME_BYTES, MAX_TXN_RESPONSE_BYTES, MAX_TXN_STEPS,
+    MAX_VALUE_BYTES, Mutant, Put, RangeLimits, RangeRead, RangeResult, Size, SnapshotChunks, Step,
     StepOutcome, Txn, VERSION_BYTES, model,
 };
 pub use retention::{KvSection, Retention};

@@ -70,7 +70,7 @@ impl Client {
             parent: 0,
             repetitions: 0,
         };
-        let (commit, _) = client.ask(REGISTER, &[0; REGISTER_BYTES]).await?;
+        let (commit, _) = client.call(REGISTER, &[0; REGISTER_BYTES]).await?;
         client.session = commit;
         Ok(client)
     }
@@ -160,14 +160,14 @@ impl Client {
         let mut body = Vec::with_capacity(count * N + batches::trailer_bytes(1, N));
         events.for_each(|event| body.extend(event));
         batches::seal(&mut body, N, &[count]);
-        let (_, mut reply) = self.ask(operation as u8, &body).await?;
+        let (_, mut reply) = self.call(operation as u8, &body).await?;
         let results = batches::split(&reply, operation.result_bytes());
         reply.truncate(results.expect("a good reply")[0].end);
         Ok(reply)
     }
 
     /// Retries until there is a response. Returns the request's log index and the reply body.
-    async fn ask(&mut self, operation: u8, body: &[u8]) -> Result<(u64, Vec<u8>), Evicted> {
+    async fn call(&mut self, operation: u8, body: &[u8]) -> Result<(u64, Vec<u8>), Evicted> {
         let origin = Origin {
             cluster: self.cluster,
             ..Origin::default()

@@ -141,7 +141,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn damage_and_other_clusters_are_noticed() {
+    fn corruption_and_other_clusters_are_noticed() {
         let origin = Origin {
             cluster: 7,
             ..Origin::default()
@@ -153,9 +153,9 @@ mod tests {
         assert!(header.fits(body) && !header.fits(b"bodi"));
         assert!(Header::parse(*head, 8).is_none());
         for at in 0..HEADER_BYTES {
-            let mut damaged = *head;
-            damaged[at] ^= 1;
-            assert!(Header::parse(damaged, 7).is_none(), "byte {at}");
+            let mut corrupted = *head;
+            corrupted[at] ^= 1;
+            assert!(Header::parse(corrupted, 7).is_none(), "byte {at}");
         }
     }
 }

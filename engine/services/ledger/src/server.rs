@@ -5,7 +5,7 @@ use crate::{
 use holdfast_api::{budget::admit_write, metrics::Metrics, telemetry::Served};
 use holdfast_host::{BoxFuture, Host, Listener, ListenerSocket, Stream};
 use holdfast_ledger_books::{
-    Answer, Entry, Eviction, Request,
+    Entry, Eviction, Request, Response,
     operation::{Operation, REGISTER, REGISTER_BYTES},
 };
 use holdfast_planted::planted;
@@ -83,7 +83,7 @@ impl TigerBeetleServer {
             }
             let (server, open, metrics) = (self.clone(), open.clone(), metrics.clone());
             self.host.spawn("ledger-client", async move {
-                let end = server.talk(stream, &metrics).await;
+                let end = server.serve_connection(stream, &metrics).await;
                 tracing::debug!(%from, ?end, "ledger client disconnected");
                 open.fetch_sub(1, Ordering::Relaxed);
             });
@@ -91,7 +91,7 @@ impl TigerBeetleServer {
     }
 
     /// Serves one client frame by frame, until it disconnects or sends an invalid frame.
-    async fn talk(&self, mut stream: Stream, metrics: &Metrics) -> io::Result<()> {
+    async fn serve_connection(&self, mut stream: Stream, metrics: &Metrics) -> io::Result<()> {
         let mut body = Vec::new();
         loop {
             let mut head = [0; HEADER_BYTES];
@@ -106,14 +106,14 @@ impl TigerBeetleServer {
             if !header.fits(&body) {
                 return Ok(());
             }
-            let answer = match header.command() {
+            let response = match header.command() {
                 ping if ping == Command::Ping as u8 => Ok(Some(self.pong(&header))),
-                asks if asks == Command::Request as u8 => {
+                command if command == Command::Request as u8 => {
                     let started_at = self.host.now();
-                    let answer = self.answer(&header, &body).await;
+                    let response = self.respond(&header, &body).await;
                     let served = Served {
                         request_bytes: body.len() as u64,
-                        response_bytes: answer
+                        response_bytes: response
                             .iter()
                             .flatten()
                             .map(|frame| frame.len() as u64)
@@ -121,39 +121,42 @@ impl TigerBeetleServer {
                         ..Served::new(
                             "ledger",
                             "tigerbeetle",
-                            if answer.is_ok() { 200 } else { 503 },
+                            if response.is_ok() { 200 } else { 503 },
                             started_at,
                         )
                     };
                     metrics.telemetry().record(&self.host, &served);
-                    answer
+                    response
                 }
                 _ => return Ok(()),
             };
-            let answer = match answer {
-                Ok(Some(answer)) => answer,
+            let response = match response {
+                Ok(Some(response)) => response,
                 // The client retries later.
                 Ok(None) => continue,
                 Err(RequestError::Stopped) => return Ok(()),
                 Err(_) => continue,
             };
-            let written = self.host.timeout(TIMEOUT, stream.write_all(&answer)).await;
+            let written = self
+                .host
+                .timeout(TIMEOUT, stream.write_all(&response))
+                .await;
             written.map_err(|_| io::ErrorKind::TimedOut)??;
         }
     }
 
     /// Returns the cluster, view and leader to report. Clients switch to the node that the view identifies.
     fn origin(&self) -> Origin {
-        let standing = *self.books.standing().borrow();
+        let status = *self.books.standing().borrow();
         let members = self.members.borrow();
         let leader = members
             .members
             .keys()
-            .position(|id| Some(*id) == standing.leader);
+            .position(|id| Some(*id) == status.leader);
         let leader = leader.unwrap_or(0);
         Origin {
             cluster: self.cluster,
-            view: (standing.term * members.members.len() as u64 + leader as u64) as u32,
+            view: (status.term * members.members.len() as u64 + leader as u64) as u32,
             leader: leader as u8,
         }
     }
@@ -164,7 +167,7 @@ impl TigerBeetleServer {
         pong.with(&[])
     }
 
-    async fn answer(&self, header: &Header, body: &[u8]) -> Result<Option<Vec<u8>>, RequestError> {
+    async fn respond(&self, header: &Header, body: &[u8]) -> Result<Option<Vec<u8>>, RequestError> {
         let request = Request {
             client: header.long(request::CLIENT),
             release: header.release(),
@@ -178,23 +181,23 @@ impl TigerBeetleServer {
         if request.client == 0 || !header.is_clean(&request::UNUSED) {
             return Ok(None);
         }
-        let answer = match eviction(&request) {
-            Some(reason) => Answer::Evicted(reason),
+        let response = match eviction(&request) {
+            Some(reason) => Response::Evicted(reason),
             None if request.operation < FIRST_OPERATION && request.operation != REGISTER => {
-                Answer::Nothing
+                Response::Nothing
             }
-            None => self.ask(&request).await?,
+            None => self.replicate(&request).await?,
         };
         let origin = self.origin();
-        Ok(match answer {
-            Answer::Nothing => None,
-            Answer::Evicted(reason) => {
+        Ok(match response {
+            Response::Nothing => None,
+            Response::Evicted(reason) => {
                 let mut frame = Frame::new(origin, Command::Eviction, request.release);
                 frame.put(128, &request.client.to_le_bytes());
                 frame.put(255, &[reason as u8]);
                 Some(frame.with(&[]))
             }
-            Answer::Reply {
+            Response::Reply {
                 commit,
                 timestamp,
                 body,
@@ -214,7 +217,7 @@ impl TigerBeetleServer {
     }
 
     /// Replicates a request. Waits while there is no leader, as clients expect.
-    async fn ask(&self, request: &Request<'_>) -> Result<Answer, RequestError> {
+    async fn replicate(&self, request: &Request<'_>) -> Result<Response, RequestError> {
         let entry = Entry::Request(request.clone()).encode();
         let until = self.host.now().saturating_add(TIMEOUT);
         // The protocol has no retryable error, so a client waits until there is disk space.
@@ -231,8 +234,8 @@ impl TigerBeetleServer {
         }
         loop {
             match self.books.propose(entry.clone()).await {
-                Ok((_, answer)) => {
-                    return Ok(postcard::from_bytes(&answer).expect("answers decode"));
+                Ok((_, response)) => {
+                    return Ok(postcard::from_bytes(&response).expect("answers decode"));
                 }
                 Err(RequestError::Stopped) => return Err(RequestError::Stopped),
                 Err(error) if self.host.now() >= until => return Err(error),

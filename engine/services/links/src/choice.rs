@@ -1,4 +1,4 @@
-use crate::report::Places;
+use crate::report::PathMap;
 use holdfast_http::Origin;
 use regex_lite::Regex;
 use std::{collections::BTreeSet, ops::RangeInclusive};
@@ -16,7 +16,7 @@ pub struct Choice {
     /// Origins whose robots.txt rules and crawl delay are ignored. Their sitemaps are still read.
     pub open: BTreeSet<Origin>,
     /// Maps URLs to local files, if files are checked. Patterns then match file names.
-    pub places: Option<Places>,
+    pub places: Option<PathMap>,
 }
 
 /// An invalid pattern or status.
@@ -66,14 +66,14 @@ impl Choice {
 
     /// Whether to skip a link to `url` on `page`. Entries of the list of start pages are never skipped.
     pub fn leaves_out(&self, url: &str, page: &str) -> bool {
-        let Some(places) = &self.places else {
+        let Some(paths) = &self.places else {
             return self.excludes(&[url]);
         };
-        if places.list == page {
+        if paths.list == page {
             return false;
         }
-        let published = places.published(url);
-        let file = places.file(url, "");
+        let published = paths.published(url);
+        let file = paths.file(url, "");
         let names: Vec<&str> = [Some(&*file), published.as_deref()]
             .into_iter()
             .flatten()
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_included_is_asked_for_whatever_is_excluded() {
+    fn what_is_included_is_requested_whatever_is_excluded() {
         let check = |exclude: &[&str], include: &[&str], left_out: [bool; 3]| {
             let choice = Choice {
                 exclude: patterns(exclude),

@@ -1,6 +1,6 @@
 //! The `[links]` section of a node's configuration.
 
-use crate::{Choice, InvalidChoice, LinksSettings, report::Places};
+use crate::{Choice, InvalidChoice, LinksSettings, report::PathMap};
 use holdfast_api::units;
 use holdfast_http::{Addresses, Origin, tls::Roots};
 use holdfast_web::robots::ProductToken;
@@ -48,7 +48,7 @@ pub struct LinksSection {
     pub sites: BTreeMap<String, SiteSection>,
     /// The mapping from URLs to local files, when files are being checked.
     #[serde(skip)]
-    pub places: Option<Places>,
+    pub places: Option<PathMap>,
 }
 
 /// A `[links.sites."ORIGIN"]` section.

@@ -10,17 +10,17 @@
 
 pub mod api;
 mod choice;
+mod collect;
 mod compat;
 mod config;
-pub mod folder;
-mod harvest;
-mod judge;
+pub mod directory;
 mod launch;
 mod perform;
 mod probe;
 pub mod report;
 mod robots;
 mod stream;
+mod verdict;
 mod worker;
 
 pub use choice::{Choice, InvalidChoice};

@@ -2,14 +2,14 @@
 
 use crate::{
     Choice, Mutant, Redirect, Timings, Verdict,
+    collect::Harvest,
     command::{Checked, Onward, Task, authority},
-    harvest::Harvest,
-    judge::{self, Judgement},
     probe::{Probes, Soft404},
     redirects::RECOVERED,
     robots::{RobotsCache, RobotsGate, Rules, UNREACHABLE},
     service::retry_delay,
     userinfo,
+    verdict::{self, Judgement},
 };
 use bytes::Bytes;
 use holdfast_host::{BoxFuture, Host};
@@ -175,9 +175,9 @@ impl Checker {
         {
             request = with_referer;
         }
-        let is_wanted = task.scope.is_some();
+        let needs_body = task.scope.is_some();
         let may_be_list = task.kind == LinkKind::Sitemap || task.referer.is_none();
-        let choose = move |head: &Head| body_policy(head, is_wanted, may_be_list);
+        let choose = move |head: &Head| body_policy(head, needs_body, may_be_list);
         let fetched = self.client.fetch(&request, &gate, &choose).await;
         let failure = gate.failure.lock().expect("nobody panics with it").take();
         let onward = gate.onward.lock().expect("nobody panics with it").take();
@@ -189,14 +189,14 @@ impl Checker {
                     "accepted",
                     format!("status {status} is configured as accepted"),
                 ),
-                _ if is_own_link(task, &response.head.url) => judge::own_response(&response.head),
-                status => judge::status(status),
+                _ if is_own_link(task, &response.head.url) => verdict::own_response(&response.head),
+                status => verdict::status(status),
             },
             Err(FetchError::NotAdmitted(rejection)) if rejection.name == UNREACHABLE => {
                 // If the request for robots.txt cannot reach the host, neither can one for the page.
-                judge::failure(&failure.expect("the gate kept it"))
+                verdict::failure(&failure.expect("the gate kept it"))
             }
-            Err(error) => judge::failure(error),
+            Err(error) => verdict::failure(error),
         };
         (fetched, judgement, onward)
     }
@@ -402,7 +402,7 @@ impl Checker {
         }
         if is_html(&response.head) {
             // Fingerprints are only needed for hosts that return 200 for every path.
-            let fingerprints = self.answers_everything(document, task).await;
+            let fingerprints = self.is_catch_all(document, task).await;
             let page = self.parse(&response, document, fingerprints).await;
             if fingerprints
                 && let Some(fingerprint) = page.fingerprint
@@ -495,10 +495,10 @@ impl Checker {
             .await
     }
 
-    async fn answers_everything(&self, document: &Url, task: &Task) -> bool {
+    async fn is_catch_all(&self, document: &Url, task: &Task) -> bool {
         let gate = self.gate(task);
         self.probes
-            .answers_everything(&self.client, &gate, document)
+            .is_catch_all(&self.client, &gate, document)
             .await
     }
 
@@ -611,17 +611,17 @@ fn is_packed(media: &str) -> bool {
 }
 
 /// Decides how much of a body to read. Bodies without links, such as images, are discarded.
-fn body_policy(head: &Head, is_wanted: bool, may_be_list: bool) -> BodyPolicy {
+fn body_policy(head: &Head, needs_body: bool, may_be_list: bool) -> BodyPolicy {
     let media = head.media_type();
     if !head.status.is_success() {
         return BodyPolicy::Discard;
     }
     let max = match media.as_str() {
         "image/svg+xml" => return BodyPolicy::Discard,
-        _ if is_html(head) && !is_wanted && !may_be_list => OTHER_PAGE_BYTES,
+        _ if is_html(head) && !needs_body && !may_be_list => OTHER_PAGE_BYTES,
         _ if is_html(head) => PAGE_BYTES,
         media if is_packed(media) && may_be_list => XML_BYTES,
-        _ if !is_wanted && !may_be_list => return BodyPolicy::Discard,
+        _ if !needs_body && !may_be_list => return BodyPolicy::Discard,
         "text/css" => PAGE_BYTES,
         media if is_xml(media) => XML_BYTES,
         _ => return BodyPolicy::Discard,
@@ -662,8 +662,8 @@ fn without_fragment(url: &Url) -> String {
     without_fragment_url(url).into()
 }
 
-fn is_same(one: &Url, other: &Url) -> bool {
-    urls::key(one) == urls::key(other)
+fn is_same(left: &Url, other: &Url) -> bool {
+    urls::key(left) == urls::key(other)
 }
 
 /// Returns a page's anchor names in sorted order, if they are complete and within the size limit.

@@ -45,27 +45,27 @@ impl Soft404 {
 #[derive(Default)]
 struct Host {
     /// The response for a nonexistent path, if its status was successful.
-    bogus: OnceCell<Option<Answer>>,
+    bogus: OnceCell<Option<PageFeatures>>,
     /// Whether the front page has the same content, which indicates a single-page application.
     is_app: OnceCell<bool>,
 }
 
 /// The features of a page that are compared.
 #[derive(Clone)]
-struct Answer {
+struct PageFeatures {
     /// The page's URL after redirects.
     url: Url,
     fingerprint: Fingerprint,
     /// Whether the page is filled in by a script in the browser.
     is_shell: bool,
     /// Whether the title indicates a missing page.
-    says_so: bool,
+    has_error_title: bool,
 }
 
-impl Answer {
+impl PageFeatures {
     /// Whether this is an error page. The shell of an application may have such a title for real routes too.
     fn is_error_page(&self) -> bool {
-        self.says_so && !self.is_shell
+        self.has_error_title && !self.is_shell
     }
 }
 
@@ -99,23 +99,23 @@ impl Probes {
     }
 
     /// Whether the document's host returns 200 for a path that cannot exist.
-    pub async fn answers_everything(
+    pub async fn is_catch_all(&self, client: &Client, gate: &dyn Gate, document: &Url) -> bool {
+        self.bogus_page(client, gate, document).await.is_some()
+    }
+
+    async fn bogus_page(
         &self,
         client: &Client,
         gate: &dyn Gate,
         document: &Url,
-    ) -> bool {
-        self.answer(client, gate, document).await.is_some()
-    }
-
-    async fn answer(&self, client: &Client, gate: &dyn Gate, document: &Url) -> Option<Answer> {
+    ) -> Option<PageFeatures> {
         let host = self.host(document)?;
-        let ask = || ask(client, gate, document, &self.path);
-        host.bogus.get_or_init(ask).await.clone()
+        let probe = || fetch_page(client, gate, document, &self.path);
+        host.bogus.get_or_init(probe).await.clone()
     }
 
     /// Whether `url` is the page to which the host redirects nonexistent paths.
-    fn is_fallback(&self, bogus: &Answer, url: &Url) -> bool {
+    fn is_fallback(&self, bogus: &PageFeatures, url: &Url) -> bool {
         // A login page has the requested path in its query.
         let echoes_path = bogus
             .url
@@ -143,7 +143,7 @@ impl Probes {
             return None;
         }
 
-        let bogus = self.answer(client, gate, from).await?;
+        let bogus = self.bogus_page(client, gate, from).await?;
         let evidence = if bogus.is_error_page() {
             Soft404::Confirmed
         } else {
@@ -160,7 +160,7 @@ impl Probes {
         document: &Url,
         found: Fingerprint,
     ) -> Option<Soft404> {
-        let bogus = self.answer(client, gate, document).await?;
+        let bogus = self.bogus_page(client, gate, document).await?;
         if document.path() == "/" || !found.is_near(bogus.fingerprint) {
             return None;
         }
@@ -173,21 +173,26 @@ impl Probes {
         // The shell of a single-page application has almost no words, or is recognisable as a shell. Any other text
         // page that is served for every path is suspected, even if it is the front page.
         let is_wordy = bogus.fingerprint.words >= MIN_WORDS && !bogus.is_shell;
-        if bogus.says_so || is_wordy {
+        if bogus.has_error_title || is_wordy {
             return Some(Soft404::Suspected);
         }
 
         let host = self.host(document)?;
-        let ask = async || {
-            let front = self::ask(client, gate, document, "/").await;
+        let probe = async || {
+            let front = self::fetch_page(client, gate, document, "/").await;
             front.is_some_and(|front| front.fingerprint.is_near(bogus.fingerprint))
         };
-        let is_app = *host.is_app.get_or_init(ask).await;
+        let is_app = *host.is_app.get_or_init(probe).await;
         (!is_app).then_some(Soft404::Suspected)
     }
 }
 
-async fn ask(client: &Client, gate: &dyn Gate, document: &Url, path: &str) -> Option<Answer> {
+async fn fetch_page(
+    client: &Client,
+    gate: &dyn Gate,
+    document: &Url,
+    path: &str,
+) -> Option<PageFeatures> {
     let mut url = document.clone();
     url.set_path(path);
     url.set_query(None);
@@ -209,10 +214,10 @@ async fn ask(client: &Client, gate: &dyn Gate, document: &Url, path: &str) -> Op
         ..page::Options::default()
     };
     let page = page::read(&response.body, content_type, &fetched.url, &options);
-    Some(Answer {
+    Some(PageFeatures {
         url: fetched.url,
         fingerprint: page.fingerprint?,
         is_shell: page.is_shell,
-        says_so: page.title.as_deref().is_some_and(is_not_found_title),
+        has_error_title: page.title.as_deref().is_some_and(is_not_found_title),
     })
 }

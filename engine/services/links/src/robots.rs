@@ -44,13 +44,13 @@ pub(crate) enum Rules {
 }
 
 struct Entry {
-    asked: Moment,
+    requested_at: Moment,
     rules: OnceCell<Rules>,
 }
 
 impl Entry {
     fn is_stale(&self, now: Moment) -> bool {
-        let age = now.since(self.asked);
+        let age = now.since(self.requested_at);
         match self.rules.get() {
             None => false,
             Some(Rules::Known(_)) => age > BELIEVED,
@@ -127,13 +127,13 @@ impl RobotsCache {
             return entry.clone();
         }
         if known.len() >= MAX_ORIGINS {
-            let oldest = known.iter().min_by_key(|(_, entry)| entry.asked);
+            let oldest = known.iter().min_by_key(|(_, entry)| entry.requested_at);
             if let Some(oldest) = oldest.map(|(origin, _)| origin.clone()) {
                 known.remove(&oldest);
             }
         }
         let entry = Arc::new(Entry {
-            asked: now,
+            requested_at: now,
             rules: OnceCell::new(),
         });
         known.insert(origin.clone(), entry.clone());
@@ -269,9 +269,9 @@ impl Gate for RobotsGate<'_> {
         let is_other = urls::key(target) != urls::key(&hop.url);
         let is_fit = target.as_str().len() <= MAX_URL_BYTES;
         // A fragment in `Location` is only known to the task that follows the redirect (RFC 9110, section 10.2.2).
-        let has_place = hop.location.contains('#');
+        let has_fragment = hop.location.contains('#');
         if !self.delegates_redirects
-            || has_place
+            || has_fragment
             || !cookies.cookies().is_empty()
             || !is_other
             || !is_fit

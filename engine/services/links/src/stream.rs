@@ -1,7 +1,7 @@
 use crate::{
     CheckJob, JobId, LinkResult, Verdict,
     query::{self, Filter, MAX_PAGE},
-    report::{Change, Format, Places, Report, ReportOptions, Totals},
+    report::{Change, Format, PathMap, Report, ReportOptions, Totals},
 };
 use holdfast_host::Host;
 use holdfast_replica::{Consistency, RequestError};
@@ -24,7 +24,7 @@ pub struct ReportStream {
     after: u64,
     /// The header, which precedes the first result.
     head: String,
-    places: Option<Places>,
+    paths: Option<PathMap>,
 }
 
 /// The reason why a report cannot be completed.
@@ -52,7 +52,7 @@ impl ReportStream {
         options: &ReportOptions,
     ) -> ReportStream {
         let mut head = String::new();
-        let shown = options.places.as_ref().map(|places| places.job(&job));
+        let shown = options.places.as_ref().map(|paths| paths.job(&job));
         let report = Report::begin(format, shown.as_ref().unwrap_or(&job), options, &mut head);
         ReportStream {
             host: host.clone(),
@@ -62,7 +62,7 @@ impl ReportStream {
             report: Some(report),
             after: 0,
             head,
-            places: options.places.clone(),
+            paths: options.places.clone(),
         }
     }
 
@@ -88,8 +88,8 @@ impl ReportStream {
             results.last().map(|last| last.id),
             results.len() == MAX_PAGE,
         );
-        if let Some(places) = &self.places {
-            results.retain_mut(|result| places.show(result));
+        if let Some(paths) = &self.paths {
+            results.retain_mut(|result| paths.show(result));
         }
         let mut text = std::mem::take(&mut self.head);
         let report = self.report.as_mut().expect("it has not ended");
@@ -127,8 +127,8 @@ impl ReportStream {
             let mut tries = 0;
             loop {
                 let read = read.clone();
-                let answer = tables.read(Consistency::Stale, move |r| read(r));
-                match answer.await {
+                let result = tables.read(Consistency::Stale, move |r| read(r));
+                match result.await {
                     Ok(page) => return page.ok_or(ReportError::Deleted),
                     Err(CallError::Request(RequestError::Rejected(_))) if tries < TRIES => {
                         tries += 1;

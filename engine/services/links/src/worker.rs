@@ -21,7 +21,7 @@ use rand_chacha::rand_core::RngCore;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// The interval at which the leader checks for due jobs.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The number of sweeps before checking for due jobs again, and the delay between sweeps, which lets other commands
 /// run.
@@ -128,7 +128,7 @@ impl LinksWorker {
         };
         Ok(LinksWorker {
             _pool: Pool::start(host, tables.clone(), performer, pool),
-            scheduler: Schedule::on_leader("links-scheduler", LOOK)
+            scheduler: Schedule::on_leader("links-scheduler", POLL_INTERVAL)
                 .delayed()
                 .spawn(host, tables.replica(), scheduler),
         })

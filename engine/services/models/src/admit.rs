@@ -72,10 +72,10 @@ impl Upload {
         {
             return None;
         }
-        let mut kept = Vec::new();
+        let mut inherited = Vec::new();
         if self.columns.is_empty() && !version.columns.is_empty() {
             self.columns = version.columns;
-            kept.push("columns");
+            inherited.push("columns");
         }
         if let Some(sample) = sample.filter(|_| self.sample.is_none()) {
             self.sample = Some(
@@ -85,10 +85,10 @@ impl Upload {
                     .zip(sample)
                     .collect(),
             );
-            kept.push("sample");
+            inherited.push("sample");
         }
-        let (number, kept) = (version.number, kept.join(" and the "));
-        (!kept.is_empty()).then(|| format!("inherited the {kept} of version {number}"))
+        let (number, inherited) = (version.number, inherited.join(" and the "));
+        (!inherited.is_empty()).then(|| format!("inherited the {inherited} of version {number}"))
     }
 }
 
@@ -144,7 +144,7 @@ impl Runtimes {
         let mut tried = None;
         if let Some((inputs, outputs)) = upload.golden {
             let (inputs, _) =
-                arrange(layout, inputs).map_err(|why| format!("golden inputs: {why}"))?;
+                arrange(layout, inputs).map_err(|reason| format!("golden inputs: {reason}"))?;
             notes.push(check_golden(
                 &*model,
                 &inputs,
@@ -156,12 +156,12 @@ impl Runtimes {
         let mut sample = None;
         if let Some(inputs) = upload.sample {
             let (inputs, warning) =
-                arrange(layout, inputs).map_err(|why| format!("sample: {why}"))?;
+                arrange(layout, inputs).map_err(|reason| format!("sample: {reason}"))?;
             notes.extend(warning.map(|warning| format!("sample: {warning}")));
             match pack_sample(&*model, &inputs) {
                 Ok(packed) => sample = Some(packed),
-                Err(why) if has_sample => return Err(why),
-                Err(why) => notes.push(format!("but that sample cannot be used: {why}")),
+                Err(reason) if has_sample => return Err(reason),
+                Err(reason) => notes.push(format!("but that sample cannot be used: {reason}")),
             }
             notes.extend(
                 has_sample.then(|| format!("{} rows are kept as the sample", inputs[0].rows())),
@@ -173,15 +173,15 @@ impl Runtimes {
         let tried = tried.map_or_else(|| try_made_up(&*model), Ok);
         let batched = match &tried {
             Ok(inputs) => check_rows(&*model, &upload.file, inputs, runtime.is_exact()),
-            Err(why) => Err(format!(
-                "the model fails on synthetic inputs ({why}); provide golden inputs with two rows to test batching"
+            Err(reason) => Err(format!(
+                "the model fails on synthetic inputs ({reason}); provide golden inputs with two rows to test batching"
             )),
         };
         notes.extend(
             batched
                 .as_ref()
                 .err()
-                .map(|why| format!("requests will not be batched: {why}")),
+                .map(|reason| format!("requests will not be batched: {reason}")),
         );
         let columns = upload.columns;
         if columns.iter().map(|name| name.len() + 3).sum::<usize>() > MAX_COLUMN_BYTES {
@@ -227,34 +227,34 @@ fn check_golden(
     golden: &[Named],
     tolerance: f64,
 ) -> Result<String, String> {
-    let outputs =
-        run(model, inputs).map_err(|why| format!("the model fails on the golden inputs: {why}"))?;
+    let outputs = run(model, inputs)
+        .map_err(|reason| format!("the model fails on the golden inputs: {reason}"))?;
     if golden.is_empty() {
         return Err("the golden file has no `outputs` to compare with".to_owned());
     }
-    for (name, wanted) in golden {
+    for (name, expected) in golden {
         let at = model
             .signature()
             .output(name)
-            .map_err(|why| format!("golden outputs: {why}"))?;
-        let (got, form) = (&outputs[at], |one: &Tensor| {
-            format!("{} {:?}", one.datatype(), one.shape())
+            .map_err(|reason| format!("golden outputs: {reason}"))?;
+        let (got, form) = (&outputs[at], |tensor: &Tensor| {
+            format!("{} {:?}", tensor.datatype(), tensor.shape())
         });
-        if form(got) != form(wanted) {
+        if form(got) != form(expected) {
             return Err(format!(
                 "output `{name}` is {}, but the golden output is {}",
                 form(got),
-                form(wanted)
+                form(expected)
             ));
         }
-        if let Some(at) = got.difference(wanted, tolerance) {
-            let (row, got, wanted) = (
+        if let Some(at) = got.difference(expected, tolerance) {
+            let (row, got, expected) = (
                 at / got.row_len().max(1) + 1,
                 got.data().show(at),
-                wanted.data().show(at),
+                expected.data().show(at),
             );
             return Err(format!(
-                "output `{name}` has {got} in row {row}, but the golden output has {wanted} (tolerance {tolerance:e})"
+                "output `{name}` has {got} in row {row}, but the golden output has {expected} (tolerance {tolerance:e})"
             ));
         }
     }
@@ -278,7 +278,7 @@ fn pack_sample(model: &dyn Model, inputs: &[Tensor]) -> Result<Bytes, String> {
         ));
     }
     let outputs =
-        run(model, inputs).map_err(|why| format!("the model fails on the sample: {why}"))?;
+        run(model, inputs).map_err(|reason| format!("the model fails on the sample: {reason}"))?;
     let (inputs, outputs, mut bytes) = (Packed::of(inputs), Packed::of(&outputs), Vec::new());
     Entry {
         inputs,
@@ -308,15 +308,16 @@ fn check_rows(
     prove_independent_rows(file)?;
     let rows = rows_of(inputs).ok_or("the inputs have no rows")?.min(4);
     let cut = |from, to| Vec::from_iter(inputs.iter().map(|input| input.slice(from..to)));
-    let alone: Vec<_> = (0..rows)
+    let separate: Vec<_> = (0..rows)
         .map(|row| run(model, &cut(row, row + 1)))
         .collect::<Result<_, _>>()?;
     let together = run(model, &cut(0, rows))?;
-    let alone = join(alone.iter().map(Vec::as_slice)).filter(|_| rows_of(&together) == Some(rows));
+    let separate =
+        join(separate.iter().map(Vec::as_slice)).filter(|_| rows_of(&together) == Some(rows));
     let tolerance = if is_exact { 0.0 } else { BATCH_TOLERANCE };
-    let mut pairs = alone.iter().flatten().zip(&together);
-    match alone.is_some()
-        && pairs.all(|(alone, together)| alone.difference(together, tolerance).is_none())
+    let mut pairs = separate.iter().flatten().zip(&together);
+    match separate.is_some()
+        && pairs.all(|(separate, together)| separate.difference(together, tolerance).is_none())
     {
         true => Ok(()),
         false => Err("the outputs for a row depend on the other rows".to_owned()),

@@ -45,8 +45,8 @@ impl From<Problem> for Unloaded {
     }
 }
 
-fn unavailable(why: String) -> Problem {
-    Problem::new(ProblemKind::Unavailable, why)
+fn unavailable(reason: String) -> Problem {
+    Problem::new(ProblemKind::Unavailable, reason)
 }
 
 #[derive(Default)]
@@ -137,20 +137,21 @@ impl ModelCache {
             return Ok(runner.clone());
         }
         let name = &served.model.name;
-        let why = match served.faults.get(&number) {
-            Some(why) => why.clone(),
+        let reason = match served.faults.get(&number) {
+            Some(reason) => reason.clone(),
             None => {
                 let loaded = Box::pin(self.load(name, number)).await;
                 lock(&self.state).evict(SPARE_VERSIONS);
                 match loaded {
                     Ok(runner) => return Ok(runner),
                     Err(Unloaded::Unread(problem)) => return Err(problem),
-                    Err(Unloaded::Unloadable(why)) => why,
+                    Err(Unloaded::Unloadable(reason)) => reason,
                 }
             }
         };
-        self.tally(name, number).refused(ProblemKind::Unavailable);
-        Err(unavailable(why))
+        self.tally(name, number)
+            .record_rejection(ProblemKind::Unavailable);
+        Err(unavailable(reason))
     }
 
     /// Loads a version, regardless of its role. Returns `None` if this node lacks its runtime or has a corrupt copy.
@@ -237,14 +238,14 @@ impl ModelCache {
 
     async fn load(&self, name: &str, number: u64) -> Result<Arc<Runner>, Unloaded> {
         let (slot, host) = (self.slot(name, number), &self.store.backend.host);
-        let unloadable = |why: &str| {
+        let unloadable = |reason: &str| {
             Unloaded::Unloadable(format!(
-                "version {number} of `{name}` cannot be loaded: {why}"
+                "version {number} of `{name}` cannot be loaded: {reason}"
             ))
         };
         let loaded = slot.get_or_try_init(async || {
             let (began, mut version) = (host.now(), self.store.version(name, number).await?);
-            self.runtimes.named(&version.runtime).map_err(|why| unloadable(&why))?;
+            self.runtimes.named(&version.runtime).map_err(|reason| unloadable(&reason))?;
             if !self.reserve(name, &version) {
                 return Err(unloadable("the loaded models would exceed models.loaded_bytes; unload one, or raise the limit"));
             }
@@ -255,7 +256,7 @@ impl ModelCache {
             }
             let runtimes = self.runtimes.clone();
             let (model, version) = host.blocking(move |_| (runtimes.warm(&mut version, &file), version)).await;
-            let (model, encoder) = model.map_err(|why| unloadable(&why))?;
+            let (model, encoder) = model.map_err(|reason| unloadable(&reason))?;
             tracing::info!(model = name, version = number, took = ?host.now().since(began), "model version loaded");
             Ok(self.ready(name, version, model, encoder))
         });
@@ -286,17 +287,18 @@ impl ModelCache {
         for number in model.routed().into_iter().filter(|_| !model.is_unloaded) {
             match self.load(&model.name, number).await {
                 Ok(runner) => drop(runners.insert(number, runner)),
-                Err(Unloaded::Unloadable(why)) => drop(faults.insert(number, why)),
+                Err(Unloaded::Unloadable(reason)) => drop(faults.insert(number, reason)),
                 Err(Unloaded::Unread(problem)) => return Err(problem),
             }
         }
         let working =
             old.and_then(|old| old.model.live.filter(|live| old.runners.contains_key(live)));
-        if let (Some(working), Some(why)) = (working, model.live.and_then(|live| faults.get(&live)))
+        if let (Some(working), Some(reason)) =
+            (working, model.live.and_then(|live| faults.get(&live)))
             && model.versions.contains(&working)
         {
             return Err(unavailable(format!(
-                "{why}. This node continues to serve version {working}"
+                "{reason}. This node continues to serve version {working}"
             )));
         }
         let salts = [model.canary, model.shadow].map(|share| {
@@ -331,7 +333,7 @@ impl ModelCache {
             && state
                 .pending
                 .get(&name)
-                .is_some_and(|(wanted, _)| *wanted <= served.model.revision)
+                .is_some_and(|(revision, _)| *revision <= served.model.revision)
         {
             state.pending.remove(&name);
         }
@@ -388,7 +390,7 @@ impl ModelCache {
                 let pending = &mut lock(&self.state).pending;
                 let own = pending
                     .get_mut(&model.name)
-                    .filter(|(wanted, _)| *wanted == model.revision);
+                    .filter(|(revision, _)| *revision == model.revision);
                 let failure = adopted.map_or_else(
                     |problem| Some(problem.detail),
                     |served| served.faults.values().next().cloned(),
@@ -463,8 +465,8 @@ impl ModelCache {
 }
 
 impl State {
-    /// Drops deleted versions, and evicts the least recently used unrouted ones beyond `kept`.
-    fn evict(&mut self, kept: usize) {
+    /// Drops deleted versions, and evicts the least recently used unrouted ones beyond `max_spare`.
+    fn evict(&mut self, max_spare: usize) {
         let model = |name: &String| self.served.get(name).map(|served| &served.model);
         let is_deleted = |(name, number): &(String, u64)| {
             model(name).is_some_and(|model| {
@@ -486,7 +488,7 @@ impl State {
         let spare = self.slots.iter().filter(|(key, _)| is_spare(key));
         let mut spare = Vec::from_iter(spare.map(|(key, slot)| (slot.used, key.clone())));
         spare.sort();
-        for (_, key) in spare.iter().rev().skip(kept) {
+        for (_, key) in spare.iter().rev().skip(max_spare) {
             self.slots.remove(key);
         }
     }

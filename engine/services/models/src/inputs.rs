@@ -23,23 +23,23 @@ pub(crate) struct Layout<'a> {
 /// Returns the tensors in the order and with the types of the signature, and a warning about their categories.
 pub(crate) fn arrange(
     layout: Layout<'_>,
-    mut given: Vec<Named>,
+    mut provided: Vec<Named>,
 ) -> Result<(Vec<Tensor>, Option<String>), Mismatch> {
     let specs = &layout.signature.inputs;
     let mut warning = None;
     if let [spec] = &specs[..] {
-        match &mut given[..] {
+        match &mut provided[..] {
             [(name, _)] if *name == spec.name => {}
             [(name, _)] if DEFAULT_NAMES.contains(&&**name) => name.clone_from(&spec.name),
             [(name, _), ..] if layout.columns.contains(name) => {
                 let joined;
-                (joined, warning) = matrix(spec, layout, &given)?;
-                given = vec![(spec.name.clone(), joined)];
+                (joined, warning) = matrix(spec, layout, &provided)?;
+                provided = vec![(spec.name.clone(), joined)];
             }
             _ => {}
         }
     }
-    for (name, tensor) in &mut given {
+    for (name, tensor) in &mut provided {
         let Some(spec) = specs.iter().find(|spec| spec.name == *name) else {
             continue;
         };
@@ -49,27 +49,27 @@ pub(crate) fn arrange(
             *tensor = Tensor::new(shape, convert(name, tensor.data(), spec)?)?;
         }
     }
-    Ok((layout.signature.arrange(given)?, warning))
+    Ok((layout.signature.arrange(provided)?, warning))
 }
 
 /// Joins named columns into a matrix, with categories as codes. Also returns the first warning about them.
 fn matrix(
     spec: &Spec,
     layout: Layout<'_>,
-    given: &[Named],
+    provided: &[Named],
 ) -> Result<(Tensor, Option<String>), Mismatch> {
     let columns = layout.columns;
-    let error = |what: String| {
+    let error = |detail: String| {
         Mismatch(format!(
-            "{what}; the model's columns are {:.400}",
+            "{detail}; the model's columns are {:.400}",
             columns.join(", ")
         ))
     };
-    let rows = given[0].1.rows();
+    let rows = provided[0].1.rows();
     let indexes: BTreeMap<&String, usize> = columns.iter().zip(0..).collect();
     let mut found = vec![None; columns.len()];
     let mut warning = None;
-    for (name, tensor) in given {
+    for (name, tensor) in provided {
         let index = *indexes
             .get(name)
             .ok_or_else(|| error(format!("unknown column `{name:.100}`")))?;
@@ -152,7 +152,7 @@ fn convert(name: &str, data: &Data, spec: &Spec) -> Result<Data, Mismatch> {
 mod tests {
     use super::*;
 
-    fn adapt(datatype: &str, given: &[(&str, &[usize], Data)]) -> Result<Data, String> {
+    fn adapt(datatype: &str, provided: &[(&str, &[usize], Data)]) -> Result<Data, String> {
         let signature = serde_json::json!({"inputs": [{"name": "x", "datatype": datatype, "shape": [-1, 2]}], "outputs": []});
         let layout = Layout {
             signature: &serde_json::from_value(signature).unwrap(),
@@ -165,7 +165,7 @@ mod tests {
                 Tensor::new(shape.to_vec(), data.clone()).unwrap(),
             )
         };
-        let tensors = arrange(layout, given.iter().map(named).collect());
+        let tensors = arrange(layout, provided.iter().map(named).collect());
         Ok(tensors.map_err(|error| error.0)?.0[0].data().clone())
     }
 
@@ -187,8 +187,8 @@ mod tests {
                 "must have 2 rows",
             ),
         ] {
-            let given = Vec::from_iter([fee.clone()].into_iter().chain(other));
-            let error = adapt("FP32", &given).unwrap_err();
+            let provided = Vec::from_iter([fee.clone()].into_iter().chain(other));
+            let error = adapt("FP32", &provided).unwrap_err();
             assert!(error.contains(message), "{error}");
         }
     }

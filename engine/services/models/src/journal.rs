@@ -185,9 +185,9 @@ impl Store {
                     |row| Ok((row.get(0)?, row.get::<_, Vec<u8>>(1)?)),
                 )
             });
-            let (place, page) = page.await?.unwrap_or_default();
+            let (position, page) = page.await?.unwrap_or_default();
             if let Some(entry) = Entry::all(&page).find(|entry| entry.number == id.number) {
-                return Ok((place, entry));
+                return Ok((position, entry));
             }
         }
         Err(Problem::new(
@@ -199,11 +199,11 @@ impl Store {
         ))
     }
 
-    /// Visits a model's predictions on this replica, backwards from the page at `place`, until `visit` breaks.
+    /// Visits a model's predictions on this replica, backwards from the page at `position`, until `visit` breaks.
     pub async fn search(
         &self,
         name: &str,
-        mut place: i64,
+        mut position: i64,
         mut visit: impl FnMut(Id, Entry) -> ControlFlow<()>,
     ) -> Result<(), Problem> {
         let mut searched = 0;
@@ -213,7 +213,7 @@ impl Store {
                 reader.all(
                     "SELECT place, writer, entries FROM model_pages WHERE name = ?1 AND place <= ?2 \
                      AND place > (SELECT max(place) FROM model_pages WHERE name = ?1 AND place <= ?2) - ?3 ORDER BY place DESC",
-                    params![name, place, READ_BYTES],
+                    params![name, position, READ_BYTES],
                     |row| Ok((row.get::<_, i64>(0)?, row.get::<_, i64>(1)? as u64, row.get::<_, Vec<u8>>(2)?)),
                 )
             });
@@ -221,7 +221,7 @@ impl Store {
             let Some((oldest, ..)) = pages.last() else {
                 break;
             };
-            place = oldest - 1;
+            position = oldest - 1;
             for (_, writer, page) in pages {
                 searched += page.len();
                 for entry in Vec::from_iter(Entry::all(&page)).into_iter().rev() {

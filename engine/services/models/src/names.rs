@@ -8,11 +8,11 @@ pub(crate) fn no_model(name: &str) -> Problem {
 }
 
 /// Checks the name of a model or an alias.
-pub(crate) fn check_name(what: &str, name: &str) -> Result<(), Problem> {
+pub(crate) fn check_name(label: &str, name: &str) -> Result<(), Problem> {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "_-.".contains(letter);
     if name.len() > 100 || !name.chars().all(is_plain) || name.is_empty() || name.starts_with('.') {
         return Err(Problem::bad_request(format!(
-            "the name of {what} must be 1 to 100 characters from a-z, A-Z, 0-9, `_`, `-` and `.`, and must not start \
+            "the name of {label} must be 1 to 100 characters from a-z, A-Z, 0-9, `_`, `-` and `.`, and must not start \
              with `.`; got `{name:.100}`"
         )));
     }

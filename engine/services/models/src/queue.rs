@@ -57,68 +57,64 @@ impl<T> Queue<T> {
     /// Adds a request. Returns the requests shed on overflow: the lowest-priority ones, newest first.
     pub fn push(
         &mut self,
-        one: Waiting<T>,
+        request: Waiting<T>,
         tuning: &Tuning,
-        is_wanted: impl Fn(&T) -> bool,
+        is_live: impl Fn(&T) -> bool,
     ) -> Vec<T> {
-        let now = one.arrived;
-        (self.arrivals, self.bytes) = (self.arrivals + 1, self.bytes + one.bytes);
-        self.waiting.insert((one.priority, self.arrivals), one);
+        let now = request.arrived;
+        (self.arrivals, self.bytes) = (self.arrivals + 1, self.bytes + request.bytes);
+        self.waiting
+            .insert((request.priority, self.arrivals), request);
         let is_over = |queue: &Self| {
             queue.len() > tuning.queue || (queue.len() > 1 && queue.bytes > MAX_BYTES)
         };
         if is_over(self) {
-            self.waiting.retain(|_, one| {
-                let stays = now < one.deadline && is_wanted(&one.item);
-                self.bytes -= if stays { 0 } else { one.bytes };
+            self.waiting.retain(|_, request| {
+                let stays = now < request.deadline && is_live(&request.item);
+                self.bytes -= if stays { 0 } else { request.bytes };
                 stays
             });
         }
-        let mut refused = Vec::new();
+        let mut rejected = Vec::new();
         while is_over(self)
             && let Some((_, last)) = self.waiting.pop_last()
         {
             self.bytes -= last.bytes;
-            refused.push(last.item);
+            rejected.push(last.item);
         }
-        refused
+        rejected
     }
 
     fn take(&mut self, key: (u64, u64)) -> Waiting<T> {
-        let one = self.waiting.remove(&key).expect("the key was just seen");
-        self.bytes -= one.bytes;
-        one
+        let request = self.waiting.remove(&key).expect("the key was just seen");
+        self.bytes -= request.bytes;
+        request
     }
 
     /// Takes the highest-priority batch that is full or has waited long enough. Drops expired and cancelled requests.
-    pub fn next(
-        &mut self,
-        now: Moment,
-        tuning: &Tuning,
-        is_wanted: impl Fn(&T) -> bool,
-    ) -> Step<T> {
+    pub fn next(&mut self, now: Moment, tuning: &Tuning, is_live: impl Fn(&T) -> bool) -> Step<T> {
         let delay = Duration::from_micros(tuning.delay_micros);
         let (mut batches, mut dead) = (Vec::<Forming<'_>>::new(), Vec::new());
-        for (key, one) in &self.waiting {
-            if now >= one.deadline || !is_wanted(&one.item) {
+        for (key, request) in &self.waiting {
+            if now >= request.deadline || !is_live(&request.item) {
                 dead.push(*key);
                 continue;
             }
             // A request waits for its batch to fill for at most half of its timeout.
-            let due = one
+            let due = request
                 .arrived
-                .saturating_add(delay.min(one.deadline.since(one.arrived) / 2));
-            let kind = one.kind.as_deref();
+                .saturating_add(delay.min(request.deadline.since(request.arrived) / 2));
+            let kind = request.kind.as_deref();
             match batches
                 .iter_mut()
                 .find(|batch| kind.is_some() && batch.kind == kind)
             {
                 Some(batch) if batch.is_full => {}
-                Some(batch) if batch.rows + one.rows > tuning.batch_rows => {
+                Some(batch) if batch.rows + request.rows > tuning.batch_rows => {
                     dead.extend(Some(*key).filter(|_| planted!(self.mutant, OverflowLost)));
                     batch.is_full = true;
                 }
-                Some(batch) => batch.add(*key, one.rows, due, tuning),
+                Some(batch) => batch.add(*key, request.rows, due, tuning),
                 None => {
                     let mut batch = Forming {
                         kind,
@@ -127,7 +123,7 @@ impl<T> Queue<T> {
                         due,
                         is_full: false,
                     };
-                    batch.add(*key, one.rows, due, tuning);
+                    batch.add(*key, request.rows, due, tuning);
                     batches.push(batch);
                 }
             }
@@ -199,18 +195,20 @@ mod tests {
 
     /// Returns the refused requests, and then the steps at a time until the queue waits or rests.
     fn steps(requests: Vec<Waiting<char>>, millis: u64) -> String {
-        let (mut queue, is_wanted) = (Queue::new(None), |item: &char| *item != 'x');
-        let refused = requests
+        let (mut queue, is_live) = (Queue::new(None), |item: &char| *item != 'x');
+        let rejected = requests
             .into_iter()
-            .flat_map(|one| queue.push(one, &TUNING, is_wanted));
-        let mut told: String = refused.map(|item| format!("-{item} ")).collect();
+            .flat_map(|request| queue.push(request, &TUNING, is_live));
+        let mut trace: String = rejected.map(|item| format!("-{item} ")).collect();
         loop {
-            match queue.next(at(millis), &TUNING, is_wanted) {
-                Step::Run(batch) => told.extend(batch.iter().map(|one| one.item).chain([' '])),
-                Step::Wait(until) => return format!("{told}until {:?}", until.since(at(0))),
+            match queue.next(at(millis), &TUNING, is_live) {
+                Step::Run(batch) => {
+                    trace.extend(batch.iter().map(|request| request.item).chain([' ']))
+                }
+                Step::Wait(until) => return format!("{trace}until {:?}", until.since(at(0))),
                 Step::Rest => {
                     assert_eq!(queue.bytes, 0);
-                    return told + "rest";
+                    return trace + "rest";
                 }
             }
         }
@@ -229,15 +227,15 @@ mod tests {
         };
         assert_eq!(steps(requests(), 9), "b e until 10ms");
         assert_eq!(steps(requests(), 10), "ac b d e rest");
-        let alone = |item| Waiting {
+        let unbatched = |item| Waiting {
             kind: None,
             ..request(item, 1, 7)
         };
-        assert_eq!(steps(vec![alone('a'), alone('b')], 0), "a b rest");
+        assert_eq!(steps(vec![unbatched('a'), unbatched('b')], 0), "a b rest");
     }
 
     #[test]
-    fn urgent_requests_go_first_and_take_the_place_of_others() {
+    fn urgent_requests_go_first_and_displace_others() {
         let mut requests = Vec::from_iter("abcdef".chars().map(|item| request(item, 2, 7)));
         requests.push(Waiting {
             priority: 1,

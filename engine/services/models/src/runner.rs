@@ -76,8 +76,8 @@ pub(crate) fn rows_of(tensors: &[Tensor]) -> Option<usize> {
 pub(crate) fn join<'a>(
     requests: impl Iterator<Item = &'a [Tensor]> + Clone,
 ) -> Option<Vec<Tensor>> {
-    let places = 0..requests.clone().next()?.len();
-    places
+    let indexes = 0..requests.clone().next()?.len();
+    indexes
         .map(|at| Tensor::join(requests.clone().map(|tensors| &tensors[at])))
         .collect()
 }
@@ -95,12 +95,12 @@ impl Model for IndependentRows<'_> {
         let Some(rows) = rows_of(inputs).filter(|_| !version.is_batched) else {
             return model.run(inputs);
         };
-        let alone = |row| {
+        let run_row = |row| {
             model.run(&Vec::from_iter(
                 inputs.iter().map(|input| input.slice(row..row + 1)),
             ))
         };
-        let outputs: Vec<_> = (0..rows).map(alone).collect::<Result<_, _>>()?;
+        let outputs: Vec<_> = (0..rows).map(run_row).collect::<Result<_, _>>()?;
         let joined =
             join(outputs.iter().map(Vec::as_slice)).filter(|all| rows_of(all) == Some(rows));
         joined.ok_or_else(|| {
@@ -109,7 +109,7 @@ impl Model for IndependentRows<'_> {
     }
 }
 
-fn is_wanted(job: &Job) -> bool {
+fn is_live(job: &Job) -> bool {
     !job.reply.is_closed()
 }
 
@@ -218,7 +218,7 @@ impl Runner {
     fn enqueue(self: &Arc<Self>, waiting: Waiting<Job>, tuning: &Tuning) {
         let mut state = lock(&self.state);
         state.tuning = *tuning;
-        for job in state.queue.push(waiting, tuning, is_wanted) {
+        for job in state.queue.push(waiting, tuning, is_live) {
             let detail = "the model's queue on this node is full; raise --queue or --instances with `engine models set`";
             let _ = job
                 .reply
@@ -239,7 +239,7 @@ impl Runner {
         let state = &mut *lock(&self.state);
         let step = match state.workers > state.tuning.instances {
             true => Step::Rest,
-            false => state.queue.next(self.host.now(), &state.tuning, is_wanted),
+            false => state.queue.next(self.host.now(), &state.tuning, is_live),
         };
         state.workers -= usize::from(matches!(step, Step::Rest));
         step
@@ -275,35 +275,36 @@ impl Runner {
         let outputs = contained(|| self.model.run_with_warning(inputs));
         let outputs = outputs.and_then(|outputs| outputs.map_err(|failed| failed.0));
         self.tally.ran(self.host.now().since(began));
-        outputs
-            .map_err(|why| Problem::bad_request(format!("the model failed on these inputs: {why}")))
+        outputs.map_err(|reason| {
+            Problem::bad_request(format!("the model failed on these inputs: {reason}"))
+        })
     }
 
     fn run_batch(&self, mut batch: Vec<Waiting<Job>>) {
         let now = self.host.now();
         self.tally
-            .waited(batch.iter().map(|one| now.since(one.arrived)).sum());
-        let rows = batch.iter().map(|one| one.rows).sum();
-        let inputs = batch.iter().map(|one| &one.item.inputs[..]);
+            .waited(batch.iter().map(|request| now.since(request.arrived)).sum());
+        let rows = batch.iter().map(|request| request.rows).sum();
+        let inputs = batch.iter().map(|request| &request.item.inputs[..]);
         let joined = (batch.len() > 1).then(|| join(inputs)).flatten();
         if planted!(self.mutant, ScatteredByArrival) {
-            batch.sort_by_key(|one| one.arrived);
+            batch.sort_by_key(|request| request.arrived);
         }
         match joined.map(|inputs| self.run_counted(&inputs)) {
             Some(Ok((outputs, None))) if rows_of(&outputs) == Some(rows) => {
                 let mut start = 0;
-                for one in batch {
+                for request in batch {
                     let own = outputs
                         .iter()
-                        .map(|output| output.slice(start..start + one.rows));
-                    let _ = one.item.reply.send(Ok((own.collect(), None)));
-                    start += one.rows;
+                        .map(|output| output.slice(start..start + request.rows));
+                    let _ = request.item.reply.send(Ok((own.collect(), None)));
+                    start += request.rows;
                 }
             }
             Some(Err(problem)) if planted!(self.mutant, BatchFailsTogether) => {
                 batch
                     .into_iter()
-                    .for_each(|one| drop(one.item.reply.send(Err(problem.clone()))));
+                    .for_each(|request| drop(request.item.reply.send(Err(problem.clone()))));
             }
             // Run the requests individually, so that none gets another's error or warning.
             _ => {

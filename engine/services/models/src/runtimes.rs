@@ -167,9 +167,9 @@ fn faster<'a>(
     let other = others.next()?;
     let (outputs, fast) = measure(&*other.1, &|time| time < 2 * slow)?;
     let speedup = slow.div_duration_f64(fast);
-    let agrees = |(one, other): (&Tensor, &Tensor)| {
-        (one.datatype(), one.shape()) == (other.datatype(), other.shape())
-            && one.difference(other, TOLERANCE).is_none()
+    let agrees = |(left, other): (&Tensor, &Tensor)| {
+        (left.datatype(), left.shape()) == (other.datatype(), other.shape())
+            && left.difference(other, TOLERANCE).is_none()
     };
     (speedup >= MIN_SPEEDUP && outputs.iter().zip(&expected).all(agrees))
         .then_some((other, speedup))

@@ -14,14 +14,16 @@ use crate::{
     runner::{Runner, Urgency},
     runtimes::Runtimes,
     store::Store,
-    trial::judge,
+    trial::evaluate,
 };
 use holdfast_api::{Backend, LateGroup, Parts, Problem, ProblemKind};
 use holdfast_host::{
     Host,
     race::{both, first},
 };
-use holdfast_inference::{Malformed, Output, Parameter, Reply, Request, WARNING, Wanted, classify};
+use holdfast_inference::{
+    Malformed, Output, Parameter, Reply, Request, RequestedOutput, WARNING, classify,
+};
 use holdfast_onnx::Exact;
 use holdfast_planted::planted;
 use holdfast_tables::Caller;
@@ -88,12 +90,12 @@ struct RequestOptions {
 
 impl RequestOptions {
     fn of(request: &Request, timeout: Duration) -> Result<RequestOptions, Problem> {
-        let wrong = |name: &str, what: &str| {
-            Problem::bad_request(format!("parameter `{name}` must be {what}"))
+        let invalid = |name: &str, expected: &str| {
+            Problem::bad_request(format!("parameter `{name}` must be {expected}"))
         };
         // As in Triton, 0 means the default.
         let number = |name: &str| match request.parameter(name).map(Parameter::as_u64) {
-            Some(None) => Err(wrong(name, "a non-negative integer")),
+            Some(None) => Err(invalid(name, "a non-negative integer")),
             number => Ok(number.flatten().filter(|number| *number > 0)),
         };
         for (name, value) in &request.parameters {
@@ -112,7 +114,7 @@ impl RequestOptions {
         let unit = match request.parameter("unit") {
             Some(Parameter::Text(text)) => Some(text.clone()),
             Some(Parameter::Int(number)) => Some(number.to_string()),
-            Some(_) => return Err(wrong("unit", "a string or an integer")),
+            Some(_) => return Err(invalid("unit", "a string or an integer")),
             None => Some(request.id.clone()).filter(|id| !id.is_empty()),
         };
         let is_logged = request
@@ -127,7 +129,7 @@ impl RequestOptions {
                     .map_or(timeout, Duration::from_micros)
                     .min(Duration::from_secs(86_400)),
             },
-            is_logged: is_logged.ok_or_else(|| wrong("log", "true or false"))?,
+            is_logged: is_logged.ok_or_else(|| invalid("log", "true or false"))?,
         })
     }
 }
@@ -140,10 +142,10 @@ fn mismatch(error: impl ToString) -> Problem {
 fn chosen(
     signature: &Signature,
     outputs: Vec<Tensor>,
-    wanted: &[(usize, Wanted)],
+    requested: &[(usize, RequestedOutput)],
     is_binary: bool,
 ) -> Result<Vec<Output>, Problem> {
-    if wanted.is_empty() {
+    if requested.is_empty() {
         let all = signature.outputs.iter().zip(outputs);
         return Ok(all
             .map(|(spec, tensor)| Output {
@@ -154,9 +156,9 @@ fn chosen(
             })
             .collect());
     }
-    let one = |(at, wanted): &(usize, Wanted)| {
+    let select = |(at, requested): &(usize, RequestedOutput)| {
         let labels = &signature.outputs[*at].labels;
-        let (tensor, labels) = match wanted.classification {
+        let (tensor, labels) = match requested.classification {
             0 => (outputs[*at].clone(), labels.clone()),
             count => (
                 classify(&outputs[*at], count, labels).map_err(mismatch)?,
@@ -164,13 +166,13 @@ fn chosen(
             ),
         };
         Ok(Output {
-            name: wanted.name.clone(),
+            name: requested.name.clone(),
             tensor,
-            is_binary: wanted.is_binary,
+            is_binary: requested.is_binary,
             labels,
         })
     };
-    wanted.iter().map(one).collect()
+    requested.iter().map(select).collect()
 }
 
 /// Resolves the version that a client specified. Fails if the model is unloaded.
@@ -182,7 +184,7 @@ pub(crate) fn resolve(model: &Model, version: &str) -> Result<u64, Problem> {
     }
     model
         .resolve(version)
-        .map_err(|why| Problem::new(ProblemKind::NotFound, why))
+        .map_err(|reason| Problem::new(ProblemKind::NotFound, reason))
 }
 
 impl Server {
@@ -310,7 +312,12 @@ impl Server {
     }
 
     /// Validates a file, and gives it a trial run unless validation has already run it.
-    async fn admit(&self, name: &str, upload: Upload, place: Placing) -> Result<Admitted, Problem> {
+    async fn admit(
+        &self,
+        name: &str,
+        upload: Upload,
+        placement: Placing,
+    ) -> Result<Admitted, Problem> {
         let heritage = self.heritage(name).await?;
         let live = heritage.as_ref().map(|heritage| heritage.version.number);
         let has_golden = upload.golden.is_some();
@@ -325,11 +332,11 @@ impl Server {
 
         let baseline = self.baseline(name, live).await?;
         let trial = self.host.blocking(move |_| {
-            let verdict = judge(&*admitted.model, &admitted.version, baseline.as_ref());
+            let verdict = evaluate(&*admitted.model, &admitted.version, baseline.as_ref());
             (admitted, verdict)
         });
         let (mut admitted, verdict) = trial.await;
-        if place.gives_traffic() {
+        if placement.gives_traffic() {
             verdict.check()?;
         }
         admitted.notes.extend(verdict.warning());
@@ -343,7 +350,7 @@ impl Server {
         caller: Caller,
         name: &str,
         upload: Upload,
-        place: Placing,
+        placement: Placing,
         number: u64,
     ) -> Result<(Changed, bool), Problem> {
         check_name("a model", name)?;
@@ -355,10 +362,10 @@ impl Server {
             encoder,
             sample,
             notes,
-        } = self.admit(name, upload, place).await?;
+        } = self.admit(name, upload, placement).await?;
         if !encoder.categories().features.is_empty() {
             let supported = store.backend.tables.require(CATEGORIES_SINCE).await;
-            supported.map_err(|error| store.backend.not_carried_out(error))?;
+            supported.map_err(|error| store.backend.not_applied(error))?;
         }
         (version.number, version.added_by) = (number, caller.actor.clone());
         let blobs = version
@@ -367,7 +374,13 @@ impl Server {
             .zip(sample)
             .into_iter()
             .chain([(version.file.clone(), file)]);
-        let (order, mut caller) = (Order::Publish { version, place }, Some(caller));
+        let (order, mut caller) = (
+            Order::Publish {
+                version,
+                place: placement,
+            },
+            Some(caller),
+        );
         let mut published = None;
         if planted!(self.cache.mutant, PublishedFirst) {
             published = Some(store.order(caller.take(), name, &order).await?);
@@ -411,7 +424,7 @@ impl Server {
             .as_ref()
             .and_then(|served| served.runners.get(&served.model.resolve(version).ok()?))
         {
-            runner.tally.refused(ProblemKind::BadRequest);
+            runner.tally.record_rejection(ProblemKind::BadRequest);
         }
         mismatch(malformed)
     }
@@ -427,7 +440,7 @@ impl Server {
             self.host.now(),
             RequestOptions::of(&request, self.section.timeout)?,
         );
-        let wanted = if planted!(self.cache.mutant, RevisionIgnored) {
+        let min_revision = if planted!(self.cache.mutant, RevisionIgnored) {
             0
         } else {
             options.min_revision
@@ -435,7 +448,7 @@ impl Server {
         let served = self
             .cache
             .find(name, |model| {
-                model.revision >= wanted && resolve(model, version).is_ok()
+                model.revision >= min_revision && resolve(model, version).is_ok()
             })
             .await?;
         let is_routed = version.is_empty();
@@ -460,12 +473,12 @@ impl Server {
                 let live = self.cache.served(name).and_then(|served| served.model.live);
                 reply.model_version = live.unwrap_or(number).to_string();
             }
-            Ok(_) => {
-                runner
-                    .tally
-                    .answered(rows, self.host.now().since(began), self.host.unix_time())
-            }
-            Err(problem) => runner.tally.refused(problem.kind),
+            Ok(_) => runner.tally.record_response(
+                rows,
+                self.host.now().since(began),
+                self.host.unix_time(),
+            ),
+            Err(problem) => runner.tally.record_rejection(problem.kind),
         }
         reply
     }
@@ -485,12 +498,12 @@ impl Server {
             .map(|number| (number, request.inputs.clone()));
         let (inputs, input_warning) = arrange(runner.layout(), request.inputs).map_err(mismatch)?;
         let inputs = Arc::new(inputs);
-        let wanted = request
+        let requested = request
             .outputs
             .into_iter()
-            .map(|one| Ok((signature.output(&one.name).map_err(mismatch)?, one)));
-        let wanted = wanted.collect::<Result<Vec<_>, Problem>>()?;
-        if wanted.len() > 2 * signature.outputs.len() {
+            .map(|output| Ok((signature.output(&output.name).map_err(mismatch)?, output)));
+        let requested = requested.collect::<Result<Vec<_>, Problem>>()?;
+        if requested.len() > 2 * signature.outputs.len() {
             return Err(Problem::bad_request(
                 "the request lists more than twice as many outputs as the model has",
             ));
@@ -540,7 +553,7 @@ impl Server {
             model_version: runner.version.number.to_string(),
             id: request.id,
             parameters,
-            outputs: chosen(signature, outputs, &wanted, request.is_binary)?,
+            outputs: chosen(signature, outputs, &requested, request.is_binary)?,
         })
     }
 
@@ -550,12 +563,12 @@ impl Server {
         runner: &Runner,
         request: &str,
         [inputs, outputs]: [&[Tensor]; 2],
-        beside: Option<(u64, &[Tensor])>,
+        primary: Option<(u64, &[Tensor])>,
     ) -> Option<Id> {
         let all = inputs
             .iter()
             .chain(outputs)
-            .chain(beside.into_iter().flat_map(|(_, outputs)| outputs));
+            .chain(primary.into_iter().flat_map(|(_, outputs)| outputs));
         let fits = all.map(|tensor| tensor.data().raw_len()).sum::<usize>() <= MAX_ENTRY_BYTES;
         let entry = fits.then(|| Entry {
             number: 0,
@@ -564,7 +577,7 @@ impl Server {
             request: request.to_owned(),
             inputs: Packed::of(inputs),
             outputs: Packed::of(outputs),
-            beside: beside.map(|(version, outputs)| (version, Packed::of(outputs))),
+            beside: primary.map(|(version, outputs)| (version, Packed::of(outputs))),
         });
         let id = entry.and_then(|entry| self.journal.write(&model.name, entry));
         if id.is_none() {
@@ -580,7 +593,7 @@ impl Server {
         };
         let (began, model) = (self.host.now(), &copy.served.model);
         let Ok((inputs, _)) = arrange(runner.layout(), copy.inputs) else {
-            return runner.tally.refused(ProblemKind::BadRequest);
+            return runner.tally.record_rejection(ProblemKind::BadRequest);
         };
         let (inputs, urgency) = (
             Arc::new(inputs),
@@ -592,15 +605,17 @@ impl Server {
         match runner.predict(&inputs, &model.tuning, urgency).await {
             Ok((outputs, _)) => {
                 let rows = inputs.first().map_or(1, Tensor::rows);
-                runner
-                    .tally
-                    .answered(rows, self.host.now().since(began), self.host.unix_time());
+                runner.tally.record_response(
+                    rows,
+                    self.host.now().since(began),
+                    self.host.unix_time(),
+                );
                 if copy.is_logged {
-                    let beside = Some((copy.first.version.number, &copy.outputs[..]));
-                    self.log(model, &runner, &copy.request, [&inputs, &outputs], beside);
+                    let primary = Some((copy.first.version.number, &copy.outputs[..]));
+                    self.log(model, &runner, &copy.request, [&inputs, &outputs], primary);
                 }
             }
-            Err(problem) => runner.tally.refused(problem.kind),
+            Err(problem) => runner.tally.record_rejection(problem.kind),
         }
     }
 }

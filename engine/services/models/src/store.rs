@@ -70,7 +70,7 @@ impl Store {
         if !matches!(order, Order::Publish { .. }) && !self.group.founder.is_founded().await? {
             return Err(no_model(name));
         }
-        let who = caller
+        let identity = caller
             .as_ref()
             .map(|caller| (caller.actor.clone(), caller.operation.clone()));
         let command = Command::Order {
@@ -83,7 +83,7 @@ impl Store {
             .await?;
         let changed: Changed =
             serde_json::from_str(&proposed.outcome?).expect("an order has an outcome");
-        let (actor, operation) = who.unwrap_or_default();
+        let (actor, operation) = identity.unwrap_or_default();
         tracing::info!(
             actor,
             operation,

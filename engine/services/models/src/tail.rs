@@ -30,8 +30,8 @@ fn pages_after(reader: Reader<'_>, name: &str, last: Position) -> Result<Vec<Pag
              coalesce((SELECT min(place) FROM model_pages WHERE name = ?1 AND place > ?2), ?2) ORDER BY place",
             params![name, from, READ_BYTES],
             |row| {
-                let (place, writer, first) = (row.get(0)?, row.get(1)?, row.get(2)?);
-                Ok((Position { place, writer, first }, row.get(3)?))
+                let (position, writer, first) = (row.get(0)?, row.get(1)?, row.get(2)?);
+                Ok((Position { place: position, writer, first }, row.get(3)?))
             },
         )
     };

@@ -56,16 +56,16 @@ pub(crate) struct Tally {
 }
 
 impl Tally {
-    pub fn answered(&self, rows: usize, took: Duration, now: UnixTime) {
-        self.latencies.observe(took);
+    pub fn record_response(&self, rows: usize, elapsed: Duration, now: UnixTime) {
+        self.latencies.observe(elapsed);
         let mut counts = lock(&self.counts);
         counts.answered += 1;
         counts.rows += rows as u64;
-        counts.answer_nanos += took.as_nanos() as u64;
+        counts.answer_nanos += elapsed.as_nanos() as u64;
         counts.last_millis = now.as_nanos() / 1_000_000;
     }
 
-    pub fn refused(&self, kind: ProblemKind) {
+    pub fn record_rejection(&self, kind: ProblemKind) {
         let mut counts = lock(&self.counts);
         match kind {
             ProblemKind::Overloaded => counts.overloaded += 1,
@@ -75,10 +75,10 @@ impl Tally {
         }
     }
 
-    pub fn ran(&self, took: Duration) {
+    pub fn ran(&self, elapsed: Duration) {
         let mut counts = lock(&self.counts);
         counts.runs += 1;
-        counts.run_nanos += took.as_nanos() as u64;
+        counts.run_nanos += elapsed.as_nanos() as u64;
     }
 
     pub fn waited(&self, time: Duration) {
@@ -98,43 +98,43 @@ const METRICS: [Metric; 7] = [
         "holdfast_model_rows_total",
         Kind::Counter,
         "Rows predicted.",
-        |one| Some(one.rows as f64),
+        |stats| Some(stats.rows as f64),
     ),
     (
         "holdfast_model_runs_total",
         Kind::Counter,
         "Model runs, each for one request or one batch.",
-        |one| Some(one.runs as f64),
+        |stats| Some(stats.runs as f64),
     ),
     (
         "holdfast_model_run_seconds_total",
         Kind::Counter,
         "Total duration of model runs.",
-        |one| Some(one.run_nanos as f64 / 1e9),
+        |stats| Some(stats.run_nanos as f64 / 1e9),
     ),
     (
         "holdfast_model_queue_seconds_total",
         Kind::Counter,
         "Total time that requests spent in the queue.",
-        |one| Some(one.queue_nanos as f64 / 1e9),
+        |stats| Some(stats.queue_nanos as f64 / 1e9),
     ),
     (
         "holdfast_model_unlogged_total",
         Kind::Counter,
         "Predictions dropped from the log because of their size or volume.",
-        |one| Some(one.unlogged as f64),
+        |stats| Some(stats.unlogged as f64),
     ),
     (
         "holdfast_model_waiting",
         Kind::Gauge,
         "Requests in the queue.",
-        |one| Some(one.waiting as f64),
+        |stats| Some(stats.waiting as f64),
     ),
     (
         "holdfast_model_drifted",
         Kind::Gauge,
         "Features and outputs that have drifted from the training sample.",
-        |one| Some(one.drifted? as f64),
+        |stats| Some(stats.drifted? as f64),
     ),
 ];
 
@@ -142,11 +142,15 @@ impl Server {
     /// Writes the metrics of the versions that this node has run.
     pub fn write_metrics(&self, page: &mut Page) {
         let all = self.cache.stats();
-        let numbers = Vec::from_iter(all.iter().map(|(one, _)| one.version.to_string()));
+        let numbers = Vec::from_iter(all.iter().map(|(stats, _)| stats.version.to_string()));
         let labelled = || {
             let pairs = all.iter().zip(&numbers);
-            pairs.map(|((one, tally), number)| {
-                ([("model", &*one.name), ("version", &**number)], one, tally)
+            pairs.map(|((stats, tally), number)| {
+                (
+                    [("model", &*stats.name), ("version", &**number)],
+                    stats,
+                    tally,
+                )
             })
         };
         page.family(
@@ -154,13 +158,13 @@ impl Server {
             Kind::Counter,
             "Inference requests, by result.",
         );
-        for ([model, version], one, _) in labelled() {
+        for ([model, version], stats, _) in labelled() {
             let results = [
-                ("answered", one.answered),
-                ("invalid", one.invalid),
-                ("overloaded", one.overloaded),
-                ("late", one.late),
-                ("unavailable", one.unavailable),
+                ("answered", stats.answered),
+                ("invalid", stats.invalid),
+                ("overloaded", stats.overloaded),
+                ("late", stats.late),
+                ("unavailable", stats.unavailable),
             ];
             for (result, count) in results {
                 page.sample(&[model, version, ("result", result)], count as f64);
@@ -184,8 +188,8 @@ impl Server {
         }
         for (name, kind, help, value) in METRICS {
             page.family(name, kind, help);
-            for (labels, one, _) in labelled() {
-                value(one)
+            for (labels, stats, _) in labelled() {
+                value(stats)
                     .into_iter()
                     .for_each(|value| page.sample(&labels, value));
             }

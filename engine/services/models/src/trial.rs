@@ -58,7 +58,11 @@ impl Verdict {
 }
 
 /// Runs a model on synthetic inputs, and on the inputs that the baseline accepts.
-pub(crate) fn judge(model: &dyn Model, version: &Version, baseline: Option<&Baseline>) -> Verdict {
+pub(crate) fn evaluate(
+    model: &dyn Model,
+    version: &Version,
+    baseline: Option<&Baseline>,
+) -> Verdict {
     let mut error = "synthetic inputs would be too large".to_owned();
     let mut has_failed = false;
     for inputs in made_up_inputs(model).flat_map(|inputs| with_first_row(model, inputs)) {
@@ -166,7 +170,10 @@ impl Server {
     /// to reject.
     pub(crate) async fn check_order(&self, name: &str, order: &Order) -> Result<(), Problem> {
         let (version, alias) = match order {
-            Order::Place { version, place } if place.gives_traffic() => (Some(version), None),
+            Order::Place {
+                version,
+                place: placement,
+            } if placement.gives_traffic() => (Some(version), None),
             Order::Alias {
                 alias,
                 version: Some(version),
@@ -199,7 +206,7 @@ impl Server {
         let baseline = self.baseline(name, current).await?;
         let trial = self
             .host
-            .blocking(move |_| judge(&*runner.model, &runner.version, baseline.as_ref()));
+            .blocking(move |_| evaluate(&*runner.model, &runner.version, baseline.as_ref()));
         trial.await.check()
     }
 }
@@ -228,7 +235,7 @@ pub(crate) fn try_made_up(model: &dyn Model) -> Result<Vec<Tensor>, String> {
     for inputs in made_up_inputs(model) {
         match run(model, &inputs) {
             Ok(_) => return Ok(inputs),
-            Err(why) => failure = why,
+            Err(reason) => failure = reason,
         }
     }
     Err(failure)
@@ -240,20 +247,20 @@ pub(crate) fn made_up(spec: &Spec, open: usize) -> Option<Tensor> {
     let shape = Vec::from_iter(
         sizes.map(|(at, size)| usize::try_from(*size).unwrap_or(if at == 0 { 2 } else { open })),
     );
-    let places = 0..Tensor::count(&shape).filter(|count| *count <= MAX_MADE_UP)?;
+    let indexes = 0..Tensor::count(&shape).filter(|count| *count <= MAX_MADE_UP)?;
     let float = |at: usize| ((at * 37 + 11) % 101) as f32 / 25.0 - 2.0;
-    let whole = |at: usize| u64::from(at % 3 != 1).to_le_bytes();
+    let integer = |at: usize| u64::from(at % 3 != 1).to_le_bytes();
     let data = match spec.datatype {
-        DataType::F16 => Data::F16(places.map(float).map(f16_from_f32).collect()),
-        DataType::BF16 => Data::BF16(places.map(float).map(bf16_from_f32).collect()),
-        DataType::F32 => Data::F32(places.map(float).collect()),
-        DataType::F64 => Data::F64(places.map(float).map(f64::from).collect()),
-        DataType::Bytes => Data::Bytes(places.map(|at| vec![b'0' + whole(at)[0]]).collect()),
+        DataType::F16 => Data::F16(indexes.map(float).map(f16_from_f32).collect()),
+        DataType::BF16 => Data::BF16(indexes.map(float).map(bf16_from_f32).collect()),
+        DataType::F32 => Data::F32(indexes.map(float).collect()),
+        DataType::F64 => Data::F64(indexes.map(float).map(f64::from).collect()),
+        DataType::Bytes => Data::Bytes(indexes.map(|at| vec![b'0' + integer(at)[0]]).collect()),
         other => {
             let width = other.width()?;
             Data::from_raw(
                 other,
-                &Vec::from_iter(places.flat_map(|at| whole(at).into_iter().take(width))),
+                &Vec::from_iter(indexes.flat_map(|at| integer(at).into_iter().take(width))),
             )?
         }
     };

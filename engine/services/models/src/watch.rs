@@ -29,7 +29,7 @@ use std::{
 pub(crate) const ROWS: usize = 2_000;
 const MAX_BYTES: usize = 64 << 20;
 /// The interval between the drift checks that update the metrics.
-const LOOK: Duration = Duration::from_secs(60);
+const CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// The timeout for flushing this node's buffered predictions before a read.
 const FLUSH: Duration = Duration::from_secs(2);
 /// The budget of an explanation: the target time in nanoseconds, and the minimum and maximum number of rows.
@@ -106,7 +106,7 @@ pub(crate) struct Filter {
     pub version: Option<String>,
     pub request: Option<String>,
     pub before: Option<Id>,
-    pub most: usize,
+    pub limit: usize,
 }
 
 fn not_now(detail: String) -> Problem {
@@ -151,15 +151,16 @@ fn compared(
 /// Returns the inputs of the rows whose outputs are all finite, or all inputs if there are no such rows.
 fn complete(rows: &Rows) -> Vec<Tensor> {
     let is_finite = |output: &Tensor, row: usize| {
-        let mut places = row * output.row_len()..(row + 1) * output.row_len();
-        row >= output.rows() || places.all(|at| output.data().number(at).is_none_or(f64::is_finite))
+        let mut indexes = row * output.row_len()..(row + 1) * output.row_len();
+        row >= output.rows()
+            || indexes.all(|at| output.data().number(at).is_none_or(f64::is_finite))
     };
-    let kept = (0..rows_of(&rows.inputs).unwrap_or(0))
+    let finite = (0..rows_of(&rows.inputs).unwrap_or(0))
         .filter(|row| rows.outputs.iter().all(|output| is_finite(output, *row)));
-    let kept = Vec::from_iter(
-        kept.map(|row| Vec::from_iter(rows.inputs.iter().map(|input| input.slice(row..row + 1)))),
+    let finite = Vec::from_iter(
+        finite.map(|row| Vec::from_iter(rows.inputs.iter().map(|input| input.slice(row..row + 1)))),
     );
-    join(kept.iter().map(Vec::as_slice)).unwrap_or_else(|| rows.inputs.clone())
+    join(finite.iter().map(Vec::as_slice)).unwrap_or_else(|| rows.inputs.clone())
 }
 
 /// A collector of tensor list pairs whose row shapes match those of the first pair.
@@ -171,10 +172,14 @@ struct Gathering {
 }
 
 impl Gathering {
-    fn add(&mut self, pair: [&Packed; 2], most: usize) -> ControlFlow<()> {
+    fn add(&mut self, pair: [&Packed; 2], limit: usize) -> ControlFlow<()> {
         let pair = pair.map(Packed::tensors);
         let shapes = |pair: &[Vec<Tensor>; 2]| {
-            Vec::from_iter(pair.iter().flatten().map(|one| one.row_shape().to_vec()))
+            Vec::from_iter(
+                pair.iter()
+                    .flatten()
+                    .map(|tensor| tensor.row_shape().to_vec()),
+            )
         };
         if self
             .pairs
@@ -186,11 +191,11 @@ impl Gathering {
             self.bytes += pair
                 .iter()
                 .flatten()
-                .map(|one| one.data().raw_len())
+                .map(|tensor| tensor.data().raw_len())
                 .sum::<usize>();
             self.pairs.push(pair);
         }
-        match self.rows >= most || self.bytes >= MAX_BYTES {
+        match self.rows >= limit || self.bytes >= MAX_BYTES {
             true => ControlFlow::Break(()),
             false => ControlFlow::Continue(()),
         }
@@ -215,9 +220,9 @@ impl Server {
         entry: Entry,
         signatures: &mut BTreeMap<u64, Signature>,
     ) -> Prediction {
-        if let btree_map::Entry::Vacant(place) = signatures.entry(entry.version) {
+        if let btree_map::Entry::Vacant(slot) = signatures.entry(entry.version) {
             let version = self.store().version(name, entry.version).await;
-            place.insert(version.unwrap_or_default().signature);
+            slot.insert(version.unwrap_or_default().signature);
         }
         let signature = &signatures[&entry.version];
         Prediction {
@@ -251,25 +256,25 @@ impl Server {
             .map(|version| served.model.resolve(version));
         let version = version
             .transpose()
-            .map_err(|why| Problem::new(ProblemKind::NotFound, why))?;
-        let place = match filter.before {
+            .map_err(|reason| Problem::new(ProblemKind::NotFound, reason))?;
+        let position = match filter.before {
             Some(id) => self.store().prediction(name, id).await?.0,
             None => i64::MAX,
         };
         let (mut found, mut bytes, mut skipped_to) = (Vec::new(), 0, filter.before);
-        let search = self.store().search(name, place, |id, entry| {
-            let is_wanted = version.is_none_or(|version| version == entry.version)
+        let search = self.store().search(name, position, |id, entry| {
+            let matches = version.is_none_or(|version| version == entry.version)
                 && filter
                     .request
                     .as_ref()
                     .is_none_or(|id| *id == entry.request);
             if skipped_to.is_some() {
                 skipped_to.take_if(|last| *last == id);
-            } else if is_wanted {
+            } else if matches {
                 bytes += entry.inputs.bytes() + entry.outputs.bytes();
                 found.push((id, entry));
             }
-            if found.len() >= filter.most || bytes >= MAX_BYTES / 32 {
+            if found.len() >= filter.limit || bytes >= MAX_BYTES / 32 {
                 ControlFlow::Break(())
             } else {
                 ControlFlow::Continue(())
@@ -312,7 +317,7 @@ impl Server {
         let inputs = now
             .signature
             .arrange(names.zip(entry.inputs.tensors()).collect());
-        let inputs = Arc::new(inputs.map_err(|why| not_now(why.0))?);
+        let inputs = Arc::new(inputs.map_err(|reason| not_now(reason.0))?);
         let urgency = Urgency {
             priority: PRIORITY,
             timeout: self.section.timeout,
@@ -342,13 +347,13 @@ impl Server {
         let Some(blob) = &version.sample else {
             return Ok(None);
         };
-        let damaged =
+        let corrupt =
             "the sample is corrupt on this node; add the model file with its sample again";
         let bytes = self
             .store()
             .get(blob)
             .await?
-            .ok_or_else(|| not_now(damaged.to_owned()))?;
+            .ok_or_else(|| not_now(corrupt.to_owned()))?;
         let entry = Entry::all(&bytes).next().unwrap_or_default();
         Ok(Some(Rows {
             inputs: entry.inputs.tensors(),
@@ -361,13 +366,13 @@ impl Server {
         &self,
         name: &str,
         version: u64,
-        most: usize,
+        limit: usize,
     ) -> Result<Option<Rows>, Problem> {
         let mut gathering = Gathering::default();
         let search =
             self.store()
                 .search(name, i64::MAX, |_, entry| match entry.version == version {
-                    true => gathering.add([&entry.inputs, &entry.outputs], most),
+                    true => gathering.add([&entry.inputs, &entry.outputs], limit),
                     false => ControlFlow::Continue(()),
                 });
         search.await?;
@@ -448,23 +453,23 @@ impl Server {
         &self,
         name: &str,
         version: &str,
-        most: usize,
+        limit: usize,
     ) -> Result<Drift, Problem> {
         let number = self.current(name).await?.model.resolve(version);
         self.drift_of(
             name,
-            number.map_err(|why| Problem::new(ProblemKind::NotFound, why))?,
-            most,
+            number.map_err(|reason| Problem::new(ProblemKind::NotFound, reason))?,
+            limit,
         )
         .await
     }
 
-    async fn drift_of(&self, name: &str, number: u64, most: usize) -> Result<Drift, Problem> {
+    async fn drift_of(&self, name: &str, number: u64, limit: usize) -> Result<Drift, Problem> {
         let version = self.store().version(name, number).await?;
         let sample = self.sample(&version).await?.ok_or_else(|| {
             not_now(format!("version {number} has no training sample to compare with: add its file again with --sample FILE"))
         })?;
-        let observed = self.observed(name, number, most).await?;
+        let observed = self.observed(name, number, limit).await?;
         let observed = observed
             .ok_or_else(|| not_now(format!("the log has no predictions of version {number}")))?;
         let report = self.host.blocking(move |_| {
@@ -479,24 +484,24 @@ impl Server {
     }
 
     /// Compares the latest shadow's most recent outputs with those of the version that served the clients.
-    pub(crate) async fn shadowing(&self, name: &str, most: usize) -> Result<Shadowing, Problem> {
+    pub(crate) async fn shadowing(&self, name: &str, limit: usize) -> Result<Shadowing, Problem> {
         let shadow = self.current(name).await?.model.shadow;
         let (mut gathering, mut versions) = (Gathering::default(), None);
         let search = self
             .store()
             .search(name, i64::MAX, |_, entry| match &entry.beside {
-                Some((beside, answered))
+                Some((beside, primary_outputs))
                     if shadow.is_none_or(|shadow| shadow.version == entry.version)
                         && *versions.get_or_insert((entry.version, *beside))
                             == (entry.version, *beside) =>
                 {
-                    gathering.add([answered, &entry.outputs], most)
+                    gathering.add([primary_outputs, &entry.outputs], limit)
                 }
                 _ => ControlFlow::Continue(()),
             });
         search.await?;
         let found = versions.zip(gathering.joined(0).zip(gathering.joined(1)));
-        let ((version, beside), (answered, shadowed)) = found.ok_or_else(|| {
+        let ((version, beside), (primary_outputs, shadowed)) = found.ok_or_else(|| {
             not_now(format!(
                 "the log has no shadow runs: start a shadow with `engine models shadow {name} VERSION`"
             ))
@@ -506,7 +511,7 @@ impl Server {
             self.store().version(name, version).await?,
         );
         let outputs = compared(
-            (&first.signature, &answered),
+            (&first.signature, &primary_outputs),
             (&second.signature, &shadowed),
         );
         Ok(Shadowing {
@@ -521,7 +526,7 @@ impl Server {
     pub(crate) async fn look_for_drift(&self) {
         let mut seen = BTreeMap::new();
         loop {
-            self.host.sleep(LOOK).await;
+            self.host.sleep(CHECK_INTERVAL).await;
             let before = std::mem::take(&mut seen);
             for (stats, tally) in self.cache.stats() {
                 let key = (stats.name, stats.version);
@@ -532,7 +537,7 @@ impl Server {
                         .inputs
                         .iter()
                         .chain(&report.outputs)
-                        .filter(|one| one.is_drifted);
+                        .filter(|feature| feature.is_drifted);
                     lock(&tally.counts).drifted = (report.verdict != DriftVerdict::TooFewRows)
                         .then(|| drifted.count() as u64);
                 }

@@ -25,7 +25,7 @@ fn a_node_without_a_versions_runtime_says_so() {
 }
 
 #[test]
-fn versions_are_checked_routed_watched_and_kept() {
+fn versions_are_checked_routed_watched_and_persisted() {
     SCRIPTS.run("life.Life", &[], &["curl"], None);
 }
 

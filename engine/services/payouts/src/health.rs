@@ -2,8 +2,8 @@
 
 use crate::{
     WorkerFailures,
-    course::now,
-    course::{Course, DAY},
+    interlock::now,
+    interlock::{ControlState, DAY},
     rails::{self, MAX_RECORDS, Terms},
     store::{self, Attempt, kind, select_attempts},
     types::{Account, FileState, Status, Webhook, time},
@@ -45,7 +45,7 @@ pub fn backlog<'a>(
 }
 
 pub(crate) fn read(tables: Reader<'_>, now: i64, own: Vec<String>) -> Result<Backlog, SqlError> {
-    let course = Course::read(tables)?;
+    let control = ControlState::read(tables)?;
     let count = |sql| {
         tables
             .one(sql, [], |row| row.get::<_, i64>(0))
@@ -55,7 +55,7 @@ pub(crate) fn read(tables: Reader<'_>, now: i64, own: Vec<String>) -> Result<Bac
         count(
             "SELECT count(*) FROM (SELECT 1 FROM payouts_findings WHERE is_open = 1 LIMIT 10000)",
         )?,
-        (store::last_entry(tables)? - course.booked)
+        (store::last_entry(tables)? - control.booked)
             .clamp(0, 10_000)
             .cast_unsigned(),
     );
@@ -77,7 +77,7 @@ pub(crate) fn read(tables: Reader<'_>, now: i64, own: Vec<String>) -> Result<Bac
             .min(10_000),
         ),
     ];
-    let mut warnings: Vec<String> = course.brake(now).into_iter().chain(own).collect();
+    let mut warnings: Vec<String> = control.pause_reason(now).into_iter().chain(own).collect();
     let first = tables.first(
         "SELECT text FROM payouts_findings WHERE is_open = 1 ORDER BY place LIMIT 1",
         [],
@@ -86,7 +86,7 @@ pub(crate) fn read(tables: Reader<'_>, now: i64, own: Vec<String>) -> Result<Bac
     warnings.extend(first.map(|text| {
         format!("{text}. `engine payouts findings` lists all {findings} findings, and `dismiss` closes them")
     }));
-    if let Some(entry) = store::entries(tables, course.booked, 1)?
+    if let Some(entry) = store::entries(tables, control.booked, 1)?
         .pop()
         .filter(|entry| entry.time < now - SLOW)
     {
@@ -125,7 +125,7 @@ fn of_holds(tables: Reader<'_>) -> Result<Vec<String>, SqlError> {
     // If a held attempt's file reached the bank anyway, the attempt keeps its note until the bank responds.
     let sql = "SELECT a.id FROM payouts_records r CROSS JOIN payouts_attempts a ON a.id = CAST(r.id AS INTEGER) \
                WHERE r.kind = ?1 AND a.status NOT IN (4, 5) LIMIT ?2";
-    let ids: Vec<i64> = tables.all(sql, params![kind::HELD, MAX_HOLDS], |row| row.get(0))?;
+    let ids: Vec<i64> = tables.all(sql, params![kind::HOLD_REASON, MAX_HOLDS], |row| row.get(0))?;
 
     let mut warnings = Vec::new();
     for id in ids {
@@ -184,10 +184,10 @@ fn of_rail(tables: Reader<'_>, terms: &Terms, now: i64) -> Result<Vec<String>, S
         (Status::Approved, SLOW),
         (Status::AwaitingApproval, DAY),
     ] {
-        let Some(it) = overdue(tables, terms, status, (i64::MIN, now - grace))? else {
+        let Some(attempt) = overdue(tables, terms, status, (i64::MIN, now - grace))? else {
             continue;
         };
-        let (name, due) = (it.end_to_end(), time(it.due.unwrap_or_default()));
+        let (name, due) = (attempt.end_to_end(), time(attempt.due.unwrap_or_default()));
         warnings.push(match status {
             Status::AwaitingApproval => format!("{name} was due to be sent at {due}, but still awaits an approval: approve or cancel it"),
             Status::Approved if !terms.is_enabled() => format!("{name} was due to be sent at {due}, but rail `{rail}` is disabled"),
@@ -207,9 +207,9 @@ fn of_rail(tables: Reader<'_>, terms: &Terms, now: i64) -> Result<Vec<String>, S
             Status::Cancelled,
             Status::Rerouted,
         ] {
-            warnings.extend(overdue(tables, terms, status, covered)?.map(|it| {
-                let way = if it.is(store::Mark::Debited) { "come back" } else { "leave" };
-                format!("{} is {status}, but no bank statement shows the funds {way}. See `engine payouts unmatched`, or ask the bank", it.end_to_end())
+            warnings.extend(overdue(tables, terms, status, covered)?.map(|attempt| {
+                let verb = if attempt.is(store::Mark::Debited) { "come back" } else { "leave" };
+                format!("{} is {status}, but no bank statement shows the funds {verb}. See `engine payouts unmatched`, or ask the bank", attempt.end_to_end())
             }));
         }
     }
@@ -222,9 +222,9 @@ fn of_statements(tables: Reader<'_>) -> Result<Vec<String>, SqlError> {
     let in_book = holdfast_bank::lines(tables, Filter::In(State::Contradictory), 0, 1)?.pop();
     let mut warnings: Vec<String> = suspect
         .or(in_book.and_then(|row| Some((row.id, row.review?.reason))))
-        .map(|(id, why)| {
+        .map(|(id, reason)| {
             format!(
-                "bank statement line {id} does not match: {why}. See `engine payouts unmatched`"
+                "bank statement line {id} does not match: {reason}. See `engine payouts unmatched`"
             )
         })
         .into_iter()

@@ -21,9 +21,9 @@ mod worker;
 
 pub use apply::Payouts;
 pub use compat::*;
-pub use course::pause_after_recovery;
 pub use health::{Backlog, backlog};
 pub use holdfast_payouts_state::types;
+pub use interlock::pause_after_recovery;
 pub use launch::MANIFEST;
 pub use mutant::{CheckMutant, Mutant};
 #[doc(hidden)]
@@ -32,5 +32,5 @@ pub use section::{DropSection, PayoutsSection};
 pub use worker::{Books, Movement, Outside, Phase, ReservationState, Worker, WorkerFailures};
 
 use holdfast_payouts_state::{
-    apply, check, command, course, fact, formats, ids, mutant, plan, rails, store, upgrade, view,
+    apply, check, command, fact, formats, ids, interlock, mutant, plan, rails, store, upgrade, view,
 };

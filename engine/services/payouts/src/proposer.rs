@@ -4,9 +4,9 @@ use crate::{
     Payouts,
     apply::AT_ONCE,
     command::{Applied, Command, Done, Order, separated},
-    course::now,
     fact::Fact,
-    formats::{Heard, Response, statement::old_facts},
+    formats::{ParsedResponse, Response, statement::old_facts},
+    interlock::now,
     rails::{MAX_RECORDS, Timetable},
     store,
     types::{Answer, Rail, time},
@@ -87,7 +87,7 @@ impl<'a> Proposer<'a> {
             .tables
             .propose::<Payouts>(self.caller.clone(), &command)
             .await;
-        let proposed = proposed.map_err(|error| self.backend.not_carried_out(error))?;
+        let proposed = proposed.map_err(|error| self.backend.not_applied(error))?;
         Ok((proposed.outcome?, proposed.replayed))
     }
 
@@ -105,25 +105,25 @@ impl<'a> Proposer<'a> {
     }
 
     /// Imports a file from a bank. Idempotent.
-    pub async fn answer(
+    pub async fn import_response(
         self,
         id: String,
         name: &str,
         response: Response,
     ) -> Result<Answer, Problem> {
         let proposer = self.in_parts().timed(&BTreeSet::new()).await?;
-        let mut answer = Answer {
+        let mut record = Answer {
             id,
             name: name.to_owned(),
             read: time(now(&proposer.backend.host)),
             ..Answer::default()
         };
-        let heard = match response {
-            Response::Facts(heard) => heard,
-            Response::Statements(files) => proposer.import(files, &mut answer).await?,
+        let parsed = match response {
+            Response::Facts(parsed) => parsed,
+            Response::Statements(files) => proposer.import(files, &mut record).await?,
         };
-        proposer.propose_facts(heard, &mut answer).await?;
-        proposer.propose(Order::Answered(answer.clone())).await?;
+        proposer.propose_facts(parsed, &mut record).await?;
+        proposer.propose(Order::Answered(record.clone())).await?;
 
         // The file may have explained lines that were waiting.
         let service = Payouts::SCHEMA.name;
@@ -137,13 +137,17 @@ impl<'a> Proposer<'a> {
                 .propose(Operation::RematchRecent { service })
                 .await?;
         }
-        Ok(answer)
+        Ok(record)
     }
 
-    /// Imports statements into the bank book, account by account, and counts their lines in `answer`. Returns the facts
+    /// Imports statements into the bank book, account by account, and counts their lines in `record`. Returns the facts
     /// that remain for this service.
-    async fn import(&self, files: Vec<File>, answer: &mut Answer) -> Result<Heard, Problem> {
-        let mut heard = Heard {
+    async fn import(
+        &self,
+        files: Vec<File>,
+        record: &mut Answer,
+    ) -> Result<ParsedResponse, Problem> {
+        let mut parsed = ParsedResponse {
             format: files
                 .first()
                 .map(|file| file.format.to_string())
@@ -152,9 +156,9 @@ impl<'a> Proposer<'a> {
             faults: Vec::new(),
         };
         if !self.importer().is_supported().await? {
-            let not_upgraded = || self.backend.not_carried_out(CallError::NotUpgraded);
-            heard.facts = old_facts(&files).ok_or_else(not_upgraded)?;
-            return Ok(heard);
+            let not_upgraded = || self.backend.not_applied(CallError::NotUpgraded);
+            parsed.facts = old_facts(&files).ok_or_else(not_upgraded)?;
+            return Ok(parsed);
         }
 
         for file in files.into_iter().flat_map(split_by_account) {
@@ -165,32 +169,36 @@ impl<'a> Proposer<'a> {
             {
                 Ok(import) => {
                     for result in import.results {
-                        answer.facts += 1;
-                        answer.new += u32::from(result.is_changed && !result.is_open);
-                        answer.unmatched += u32::from(result.is_open);
+                        record.facts += 1;
+                        record.new += u32::from(result.is_changed && !result.is_open);
+                        record.unmatched += u32::from(result.is_open);
                     }
                 }
-                Err(rejection) => heard.facts.push(Fact::Odd(rejection.words())),
+                Err(rejection) => parsed.facts.push(Fact::Odd(rejection.words())),
             }
         }
-        Ok(heard)
+        Ok(parsed)
     }
 
-    /// Proposes facts, and counts them in `answer`.
-    async fn propose_facts(&self, heard: Heard, answer: &mut Answer) -> Result<(), Problem> {
-        let Heard {
+    /// Proposes facts, and counts them in `record`.
+    async fn propose_facts(
+        &self,
+        parsed: ParsedResponse,
+        record: &mut Answer,
+    ) -> Result<(), Problem> {
+        let ParsedResponse {
             format,
             mut facts,
             mut faults,
-        } = heard;
+        } = parsed;
         if faults.len() > MAX_FAULTS {
             faults[MAX_FAULTS - 1] =
                 format!("{} more records have faults", faults.len() + 1 - MAX_FAULTS);
             faults.truncate(MAX_FAULTS);
         }
-        answer.format = format;
-        answer.facts += facts.len() as u32;
-        answer.faults = faults;
+        record.format = format;
+        record.facts += facts.len() as u32;
+        record.faults = faults;
 
         // Sorting facts by payout touches fewer table pages. The facts of one payout keep their order, as do those that
         // refer to none.
@@ -215,13 +223,13 @@ impl<'a> Proposer<'a> {
             }
             let done = self
                 .propose(Order::Facts {
-                    name: answer.name.clone(),
+                    name: record.name.clone(),
                     facts: some,
-                    id: answer.id.clone(),
+                    id: record.id.clone(),
                 })
                 .await?;
-            (answer.new, answer.unmatched) =
-                (answer.new + done.count, answer.unmatched + done.left);
+            (record.new, record.unmatched) =
+                (record.new + done.count, record.unmatched + done.left);
         }
         Ok(())
     }

@@ -27,7 +27,7 @@ pub fn payouts(tables: Reader<'_>, after: i64) -> Result<Vec<PayoutRow>, SqlErro
     let attempts = tables.all(sql, [(after + 1) * SPAN, PAGE_SIZE], Attempt::from_row)?;
     let row = |attempt: Attempt| {
         Ok(PayoutRow {
-            sequence: attempt.place(),
+            sequence: attempt.payout_row_id(),
             amount: attempt.amount,
             fee: attempt.fee,
             changed_at: attempt.since,

@@ -101,14 +101,15 @@ impl PayoutsSection {
     /// Validates the section. Returns an error message that names the invalid key, if any.
     pub fn fault(&self) -> Option<String> {
         let drops = self.drops();
-        let bare = |place: &Option<String>| Some(place.as_ref()?.trim_end_matches('/').to_owned());
+        let bare =
+            |location: &Option<String>| Some(location.as_ref()?.trim_end_matches('/').to_owned());
         drops.iter().find_map(|(account, drop)| {
             let table = account
                 .as_ref()
                 .map_or("payouts".to_owned(), |id| format!("payouts.accounts.{id}"));
-            let places = [("outbox", &drop.outbox), ("inbox", &drop.inbox)];
-            let mut faults = places.into_iter().filter_map(|(key, place)| {
-                Some(format!("{table}.{key} {}", fault_of(place.as_ref()?)?))
+            let locations = [("outbox", &drop.outbox), ("inbox", &drop.inbox)];
+            let mut faults = locations.into_iter().filter_map(|(key, location)| {
+                Some(format!("{table}.{key} {}", fault_of(location.as_ref()?)?))
             });
             let is_outbox =
                 |(_, other): &(_, DropSection)| bare(&other.outbox) == bare(&drop.inbox);
@@ -125,12 +126,12 @@ impl PayoutsSection {
     }
 }
 
-fn fault_of(place: &str) -> Option<&'static str> {
-    match Url::parse(place) {
-        _ if !place.contains("://") => {
-            let is_bad = place.is_empty()
-                || place.starts_with('~')
-                || place.split('/').any(|part| part == "..");
+fn fault_of(location: &str) -> Option<&'static str> {
+    match Url::parse(location) {
+        _ if !location.contains("://") => {
+            let is_bad = location.is_empty()
+                || location.starts_with('~')
+                || location.split('/').any(|part| part == "..");
             is_bad.then_some("must be a directory without `..` or `~`, or a WebDAV URL")
         }
         Ok(url) if !matches!(url.scheme(), "http" | "https") => Some(

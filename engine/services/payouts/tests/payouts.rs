@@ -56,7 +56,7 @@ fn version_3_of_pain_001_passes_its_schema() {
 }
 
 #[test]
-fn folders_webdav_webhooks_and_restores_work() {
+fn directories_webdav_webhooks_and_restores_work() {
     SCRIPTS.run("outside.Outside", &[], &[], None);
 }
 

@@ -89,8 +89,8 @@ impl DhtSection {
             return None;
         }
         if self.bootstrap.len() + PUBLIC_ROUTERS.len() > MAX_BOOTSTRAP {
-            let most = MAX_BOOTSTRAP - PUBLIC_ROUTERS.len();
-            return Some(format!("dht.bootstrap may list at most {most} nodes"));
+            let max = MAX_BOOTSTRAP - PUBLIC_ROUTERS.len();
+            return Some(format!("dht.bootstrap may list at most {max} nodes"));
         }
         if let Some(fault) = self.addresses_fault() {
             return Some(fault);
@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_that_others_could_not_tell_apart_are_refused() {
+    fn addresses_that_others_could_not_distinguish_are_rejected() {
         let check = |listen: &str, also: &[&str], expected: Option<&str>| {
             let fault = section(listen, also).fault();
             match expected {
@@ -256,8 +256,8 @@ mod tests {
             Some("two nodes share the IP address 192.0.2.9"),
         );
         check("127.0.0.1:1", &["127.0.0.1:2"], None);
-        let many = vec!["127.0.0.1:1"; MAX_ALSO + 1];
-        check("127.0.0.1:1", &many, Some("at most 255"));
+        let too_many = vec!["127.0.0.1:1"; MAX_ALSO + 1];
+        check("127.0.0.1:1", &too_many, Some("at most 255"));
     }
 
     #[test]

@@ -68,9 +68,9 @@ impl Crawl {
         &mut self,
         (target, bits): (Id, u32),
         closest: &[NodeContact],
-        met: impl IntoIterator<Item = NodeContact>,
+        contacts: impl IntoIterator<Item = NodeContact>,
     ) {
-        for node in closest.iter().copied().chain(met) {
+        for node in closest.iter().copied().chain(contacts) {
             if self.nodes.len() < self.limits.nodes {
                 self.nodes.insert(node.id, node.address);
             }
@@ -153,8 +153,8 @@ mod tests {
     fn a_limit_ends_it() {
         let nodes = network(500);
         let limits = |lookups, nodes| CrawlLimits { lookups, nodes };
-        let few = crawl(&nodes, limits(10, 1_000));
-        assert!(few.is_cut_short() && few.lookups() == 10 && few.left() > 0);
+        let limited = crawl(&nodes, limits(10, 1_000));
+        assert!(limited.is_cut_short() && limited.lookups() == 10 && limited.left() > 0);
         let small = crawl(&nodes, limits(1_000, 100));
         assert!(small.is_cut_short() && small.nodes().len() == 100);
     }

@@ -1,16 +1,16 @@
 //! The driver task. Each turn polls the event sources that may be ready, and does a bounded amount of work.
 
 mod lookups;
-mod turns;
+mod multihoming;
 
 use crate::{
     Mutant, NodeContact, Settings, Status, Traffic, Via,
     direct::{Direct, Parcel},
     handle::{Command, DhtError, Known},
-    kept::{ANY, Kept},
     local::{Half, Local, Outboxes, Side},
     pending::Pending,
     ready::Ready,
+    republish::{ANY, Republisher},
     saves,
     time::Time,
 };
@@ -42,7 +42,7 @@ const SWEEP_INTERVAL: Nanos = 1_000_000_000;
 /// Delay before retrying a socket after a read error.
 const FAULT_PAUSE: Nanos = 1_000_000_000;
 /// Delay before a node logs that no other node has responded.
-const ALONE: Nanos = 10_000_000_000;
+const ISOLATION_WARNING_DELAY: Nanos = 10_000_000_000;
 /// Minimum delay between wake-ups, for a node that asks to be woken immediately.
 const SHORTEST_SLEEP: Nanos = 1_000_000;
 
@@ -73,8 +73,8 @@ pub(crate) struct Driver {
     lookup_timeout: Nanos,
     sweep_at: Nanos,
     /// The time after which a turn logs a warning if no node has responded yet.
-    alone_at: Nanos,
-    kept: Kept,
+    isolation_warning_at: Nanos,
+    republisher: Republisher,
     traffic: Traffic,
     directory: Option<PathBuf>,
     save_interval: Nanos,
@@ -115,11 +115,11 @@ impl Driver {
             next_number: 0,
             lookup_timeout: nanos(settings.patience),
             sweep_at: Nanos::MAX,
-            alone_at: match settings.bootstrap.is_empty() {
+            isolation_warning_at: match settings.bootstrap.is_empty() {
                 true => Nanos::MAX,
-                false => time.now().saturating_add(ALONE),
+                false => time.now().saturating_add(ISOLATION_WARNING_DELAY),
             },
-            kept: Kept::default(),
+            republisher: Republisher::default(),
             traffic: Traffic::default(),
             // Save immediately, so that a node that is killed early restarts with the same ID.
             save_at: match settings.directory {
@@ -239,7 +239,7 @@ impl Driver {
         };
         first(&self.wakes)
             .min(first(&self.faulty))
-            .min(self.kept.due())
+            .min(self.republisher.due())
             .min(deadline)
             .min(self.spaced.keys().next().map_or(Nanos::MAX, |(at, _)| *at))
             .min(self.sweep_at)
@@ -262,7 +262,7 @@ impl Driver {
             self.faulty.remove(&(at, number));
             self.receive(number);
         }
-        while let Some((key, request)) = self.kept.take_due(now, &mut self.rng) {
+        while let Some((key, request)) = self.republisher.take_due(now, &mut self.rng) {
             self.renew(now, key, request);
         }
         self.take_turns(now);
@@ -277,9 +277,13 @@ impl Driver {
         if now >= self.sweep_at {
             self.sweep(now);
         }
-        if now >= self.alone_at {
-            self.alone_at = Nanos::MAX;
-            if !self.locals.iter().any(|local| local.is_answered(now)) {
+        if now >= self.isolation_warning_at {
+            self.isolation_warning_at = Nanos::MAX;
+            if !self
+                .locals
+                .iter()
+                .any(|local| local.has_recent_response(now))
+            {
                 tracing::warn!("no DHT node has responded; retrying the bootstrap nodes");
             }
         }
@@ -385,8 +389,8 @@ impl Driver {
         } = half;
         let out = A::outbox(&mut self.outboxes);
         let mut cx = ticket.begin();
-        for taken in 0.. {
-            if taken == DATAGRAMS_PER_TURN {
+        for received in 0.. {
+            if received == DATAGRAMS_PER_TURN {
                 ticket.again();
                 break;
             }
@@ -451,18 +455,18 @@ impl Driver {
                     nodes: self.locals.iter().map(|local| local.status(now)).collect(),
                     traffic: self.traffic,
                     lookups: self.pending.len() + self.spaced.len(),
-                    kept: self.kept.len(),
+                    kept: self.republisher.len(),
                 });
             }
             Command::Contacts(node, reply) => {
                 let local = self.locals.get(node).ok_or(DhtError::NoSuchNode(node));
                 let _ = reply.send(local.map(contacts));
             }
-            Command::Kept(reply) => {
-                let _ = reply.send(self.kept.status(now));
+            Command::Republished(reply) => {
+                let _ = reply.send(self.republisher.status(now));
             }
             Command::Forget(via, kind, target, reply) => {
-                let keepers: Vec<u32> = match via {
+                let publishers: Vec<u32> = match via {
                     Via::Node(node) => u32::try_from(node).into_iter().collect(),
                     Via::Any => vec![ANY],
                     Via::Each => (0..self.locals.len() as u32).chain([ANY]).collect(),
@@ -471,11 +475,11 @@ impl Driver {
                     let all = self.pending.values_mut().chain(self.spaced.values_mut());
                     all.for_each(|pending| pending.forget(kind, target));
                 }
-                let mut was_kept = false;
-                for keeper in keepers {
-                    was_kept |= self.kept.forget(keeper, kind, target);
+                let mut was_present = false;
+                for publisher in publishers {
+                    was_present |= self.republisher.forget(publisher, kind, target);
                 }
-                let _ = reply.send(was_kept);
+                let _ = reply.send(was_present);
             }
             // Handled in `turn`.
             Command::Stop(_) => {}

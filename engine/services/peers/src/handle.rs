@@ -1,9 +1,9 @@
 use crate::{
-    KeptKind, KeptStatus, MAX_KEPT, NodeContact, Status, Via,
+    MAX_REPUBLISHED, NodeContact, RepublishKind, RepublishStatus, Status, Via,
     pending::{Found, Outcome},
 };
 use holdfast_kademlia::{
-    Id, PutRequest, Refused, Request, SignedPut,
+    Id, LookupError, PutRequest, Request, SignedPut,
     bencode::{Raw, write_bytes},
     item::{self, ItemError, SecretKey},
 };
@@ -45,15 +45,15 @@ pub enum DhtError {
     #[error("only announcements and items can be republished")]
     NotKept,
     /// The limit of republished entries is reached.
-    #[error("limit of {MAX_KEPT} republished announcements and items reached")]
+    #[error("limit of {MAX_REPUBLISHED} republished announcements and items reached")]
     KeepsEnough,
 }
 
-impl From<Refused> for DhtError {
-    fn from(refused: Refused) -> Self {
-        match refused {
-            Refused::Busy => DhtError::Overloaded,
-            Refused::Invalid(error) => DhtError::Invalid(error),
+impl From<LookupError> for DhtError {
+    fn from(rejection: LookupError) -> Self {
+        match rejection {
+            LookupError::Busy => DhtError::Overloaded,
+            LookupError::Invalid(error) => DhtError::Invalid(error),
         }
     }
 }
@@ -64,8 +64,8 @@ pub(crate) enum Command {
     Join(Vec<SocketAddr>),
     Status(oneshot::Sender<Status>),
     Contacts(usize, oneshot::Sender<Result<Vec<NodeContact>, DhtError>>),
-    Kept(oneshot::Sender<Vec<KeptStatus>>),
-    Forget(Via, KeptKind, Id, oneshot::Sender<bool>),
+    Republished(oneshot::Sender<Vec<RepublishStatus>>),
+    Forget(Via, RepublishKind, Id, oneshot::Sender<bool>),
     Stop(oneshot::Sender<()>),
 }
 
@@ -146,13 +146,13 @@ impl DhtHandle {
             })
     }
 
-    async fn ask<T>(
+    async fn call<T>(
         &self,
         command: impl FnOnce(oneshot::Sender<T>) -> Command,
     ) -> Result<T, DhtError> {
-        let (reply, answer) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         self.send(command(reply))?;
-        answer.await.map_err(|_| DhtError::Stopped)
+        response.await.map_err(|_| DhtError::Stopped)
     }
 
     /// Starts a request and streams its intermediate results. Dropping the returned handle cancels the lookup.
@@ -239,29 +239,39 @@ impl DhtHandle {
     }
 
     /// Lists the republished entries, ordered by node, kind and target.
-    pub async fn kept(&self) -> Result<Vec<KeptStatus>, DhtError> {
-        self.ask(Command::Kept).await
+    pub async fn republished(&self) -> Result<Vec<RepublishStatus>, DhtError> {
+        self.call(Command::Republished).await
     }
 
     /// Stops republishing an entry and returns whether it was registered. Other nodes keep it until it expires.
-    pub async fn forget(&self, node: usize, kind: KeptKind, target: Id) -> Result<bool, DhtError> {
+    pub async fn forget(
+        &self,
+        node: usize,
+        kind: RepublishKind,
+        target: Id,
+    ) -> Result<bool, DhtError> {
         self.forget_via(Via::Node(node), kind, target).await
     }
 
     /// Stops republishing an entry registered through `via`. [`Via::Each`] removes it however it was registered.
-    pub async fn forget_via(&self, via: Via, kind: KeptKind, target: Id) -> Result<bool, DhtError> {
-        self.ask(|reply| Command::Forget(via, kind, target, reply))
+    pub async fn forget_via(
+        &self,
+        via: Via,
+        kind: RepublishKind,
+        target: Id,
+    ) -> Result<bool, DhtError> {
+        self.call(|reply| Command::Forget(via, kind, target, reply))
             .await
     }
 
     /// Returns the status of all local nodes.
     pub async fn status(&self) -> Result<Status, DhtError> {
-        self.ask(Command::Status).await
+        self.call(Command::Status).await
     }
 
     /// Returns the contacts in a node's routing tables, IPv4 first, including bad ones.
     pub async fn contacts(&self, node: usize) -> Result<Vec<NodeContact>, DhtError> {
-        self.ask(|reply| Command::Contacts(node, reply)).await?
+        self.call(|reply| Command::Contacts(node, reply)).await?
     }
 
     /// Gives all local nodes these bootstrap addresses.

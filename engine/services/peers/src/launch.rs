@@ -41,8 +41,8 @@ impl Launcher for DhtSection {
                 let [v4, v6] = dht.addresses(node);
                 tracing::info!(id = %dht.id(node), ?v4, ?v6, "DHT node started");
             }
-            if let Some([one, other]) = self.crowded() {
-                tracing::warn!(%one, %other, "two DHT nodes share a /64 network; other nodes may treat them as one");
+            if let Some([first, other]) = self.crowded() {
+                tracing::warn!(one = %first, %other, "two DHT nodes share a /64 network; other nodes may treat them as one");
             }
             context.add_service(dht);
             Ok(())

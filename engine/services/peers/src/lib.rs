@@ -29,12 +29,12 @@ mod crawl;
 mod direct;
 mod driver;
 mod handle;
-mod kept;
 mod launch;
 mod lifecycle;
 mod local;
 mod pending;
 mod ready;
+mod republish;
 mod saves;
 mod settings;
 mod start;
@@ -42,13 +42,16 @@ mod status;
 mod time;
 mod via;
 
+pub use compat::*;
 pub use config::DhtSection;
 pub use crawl::{Crawl, CrawlLimits};
 pub use handle::{DhtError, DhtHandle, Lookup, NewItem};
 pub use holdfast_planted::peers::Mutant;
-pub use kept::{ITEM_INTERVAL, KeptKind, KeptStatus, MAX_KEPT, PEER_INTERVAL};
 pub use launch::MANIFEST;
 pub use pending::{Family, Found, FoundItem, FoundSamples, Hop, NodeContact, Outcome, Report};
+pub use republish::{
+    ITEM_INTERVAL, MAX_REPUBLISHED, PEER_INTERVAL, RepublishKind, RepublishStatus,
+};
 pub use settings::{LocalNode, MAX_BOOTSTRAP, MAX_NODES, PUBLIC_ROUTERS, Settings, SettingsError};
 pub use start::{Dht, StartError};
 pub use status::{FamilyStatus, NodeStatus, Status, Traffic};

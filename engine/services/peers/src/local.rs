@@ -136,7 +136,7 @@ impl Local {
     }
 
     /// Returns whether the node has had a recent response, which shows that its address has connectivity.
-    pub fn is_answered(&self, now: Nanos) -> bool {
+    pub fn has_recent_response(&self, now: Nanos) -> bool {
         fn good<A: Side>(half: &Option<Half<A>>, now: Nanos) -> bool {
             half.as_ref()
                 .is_some_and(|half| half.node.health(now).good > 0)

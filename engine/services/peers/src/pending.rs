@@ -1,10 +1,10 @@
 //! Pending lookups and their results.
 
 use crate::{
-    KeptKind,
+    RepublishKind,
     handle::DhtError,
-    kept::{Keep, Kept},
     local::Side,
+    republish::{Keep, Republisher},
 };
 use holdfast_kademlia::{Event, Finished, Id, LookupId, Nanos, Request, Step, krpc};
 use std::{
@@ -150,13 +150,13 @@ impl Outcome {
     }
 
     /// Returns the number of nodes that responded with this error code.
-    pub fn refused_with(&self, number: i64) -> u32 {
-        refused_with(&self.reports, number)
+    pub fn rejected_with(&self, number: i64) -> u32 {
+        rejected_with(&self.reports, number)
     }
 }
 
 /// Returns the number of nodes in these reports that responded with this error code.
-pub(crate) fn refused_with(reports: &[Report], number: i64) -> u32 {
+pub(crate) fn rejected_with(reports: &[Report], number: i64) -> u32 {
     let all = reports.iter().flat_map(|report| &report.refusals);
     let same = all.filter(|(known, _)| *known == number);
     same.map(|(_, count)| count).sum()
@@ -181,7 +181,7 @@ pub(crate) struct Pending {
 pub(crate) struct Rounds {
     pub request: Request,
     /// Whether each node republishes it.
-    pub is_kept: bool,
+    pub is_republished: bool,
     /// The nodes whose turn is still to come.
     pub left: Range<u32>,
     /// The index of this turn's first report.
@@ -204,10 +204,10 @@ impl Pending {
     }
 
     /// Cancels the remaining turns if the request would republish this entry.
-    pub fn forget(&mut self, kind: KeptKind, target: Id) {
+    pub fn forget(&mut self, kind: RepublishKind, target: Id) {
         if let Some(rounds) = &mut self.rounds
-            && rounds.is_kept
-            && Kept::kind(&rounds.request) == Some(kind)
+            && rounds.is_republished
+            && Republisher::kind(&rounds.request) == Some(kind)
             && self.outcome.target == target
         {
             rounds.left = 0..0;
@@ -238,7 +238,7 @@ impl Pending {
     }
 
     /// Sends an error to the waiting caller.
-    pub fn refuse(self, error: DhtError) {
+    pub fn reject(self, error: DhtError) {
         if let Some(reply) = self.reply {
             let _ = reply.send(Err(error));
         }
@@ -246,21 +246,24 @@ impl Pending {
 
     /// Returns whether the caller has stopped waiting. A request that several nodes republish continues regardless.
     pub fn is_given_up(&self) -> bool {
-        let is_kept = self.rounds.as_ref().is_some_and(|rounds| rounds.is_kept);
-        !is_kept && self.reply.as_ref().is_some_and(oneshot::Sender::is_closed)
+        let is_republished = self
+            .rounds
+            .as_ref()
+            .is_some_and(|rounds| rounds.is_republished);
+        !is_republished && self.reply.as_ref().is_some_and(oneshot::Sender::is_closed)
     }
 
     /// Adds peers, and streams the new ones to the caller.
     pub fn peers(&mut self, peers: impl IntoIterator<Item = SocketAddr>) {
         let mut new = Vec::new();
         for peer in peers {
-            if let Err(place) = self.outcome.peers.binary_search(&peer) {
-                self.outcome.peers.insert(place, peer);
+            if let Err(index) = self.outcome.peers.binary_search(&peer) {
+                self.outcome.peers.insert(index, peer);
                 new.push(peer);
             }
         }
         if !new.is_empty() {
-            self.tell(|| Found::Peers(new));
+            self.emit(|| Found::Peers(new));
         }
     }
 
@@ -271,12 +274,12 @@ impl Pending {
         if known.is_some_and(|known| sequence(known) >= sequence(&item)) {
             return;
         }
-        self.tell(|| Found::Item(item.clone()));
+        self.emit(|| Found::Item(item.clone()));
         self.outcome.item = Some(item);
     }
 
     /// Streams a result. A slow reader misses results while its queue is full, but the outcome has all of them.
-    fn tell(&self, found: impl FnOnce() -> Found) {
+    fn emit(&self, found: impl FnOnce() -> Found) {
         if let Some(stream) = &self.stream {
             let _ = stream.try_send(found());
         }
@@ -300,7 +303,7 @@ impl Pending {
                     total,
                     interval: Duration::from_secs(interval.into()),
                 };
-                self.tell(|| Found::Samples(samples.clone()));
+                self.emit(|| Found::Samples(samples.clone()));
                 self.outcome.samples.push(samples);
             }
             Event::Finished(finished) => {
@@ -346,8 +349,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_newest_item_stays_and_is_told() {
-        let (stream, mut told) = mpsc::channel(8);
+    fn the_newest_item_stays_and_is_streamed() {
+        let (stream, mut receiver) = mpsc::channel(8);
         let mut pending = Pending {
             outcome: Outcome::default(),
             node: 0,
@@ -366,15 +369,18 @@ mod tests {
             pending.item(item(sequence));
         }
         assert_eq!(pending.outcome.item, Some(item(7)));
-        assert_eq!(told.try_recv(), Ok(Found::Item(item(5))));
-        assert_eq!(told.try_recv(), Ok(Found::Item(item(7))));
-        assert!(told.try_recv().is_err());
+        assert_eq!(receiver.try_recv(), Ok(Found::Item(item(5))));
+        assert_eq!(receiver.try_recv(), Ok(Found::Item(item(7))));
+        assert!(receiver.try_recv().is_err());
 
         let peer = |port| SocketAddr::from(([127, 0, 0, 1], port));
         pending.peers([peer(2), peer(1)]);
         pending.peers([peer(2), peer(3)]);
         assert_eq!(pending.outcome.peers, [peer(1), peer(2), peer(3)]);
-        assert_eq!(told.try_recv(), Ok(Found::Peers(vec![peer(2), peer(1)])));
-        assert_eq!(told.try_recv(), Ok(Found::Peers(vec![peer(3)])));
+        assert_eq!(
+            receiver.try_recv(),
+            Ok(Found::Peers(vec![peer(2), peer(1)]))
+        );
+        assert_eq!(receiver.try_recv(), Ok(Found::Peers(vec![peer(3)])));
     }
 }

@@ -101,7 +101,7 @@ impl Wake for SocketWaker {
 mod tests {
     use super::*;
 
-    fn taken(ready: &Ready) -> Vec<u32> {
+    fn take_all(ready: &Ready) -> Vec<u32> {
         let mut turn = Vec::new();
         ready.take(&mut turn);
         turn
@@ -111,15 +111,15 @@ mod tests {
     fn who_was_woken_stands_in_the_queue_once() {
         let ready = Arc::new(Ready::default());
         let tickets = [3, 5].map(|number| ready.ticket(number));
-        assert_eq!(taken(&ready), [3, 5], "both may have something");
+        assert_eq!(take_all(&ready), [3, 5], "both may have something");
         tickets[1].again();
-        assert_eq!(taken(&ready), [] as [u32; 0], "it was not looked at yet");
+        assert_eq!(take_all(&ready), [] as [u32; 0], "it was not looked at yet");
         let waker = tickets[1].begin().waker().clone();
         waker.wake_by_ref();
         waker.wake_by_ref();
         tickets[0].begin();
         tickets[0].again();
-        assert_eq!(taken(&ready), [5, 3]);
+        assert_eq!(take_all(&ready), [5, 3]);
     }
 
     #[test]

@@ -144,15 +144,15 @@ impl Settings {
             }
         }
         let config = &self.config;
-        for (name, value, most) in [
+        for (name, value, max) in [
             ("k", config.k, 64),
             ("alpha", config.alpha, 64),
             ("paths", config.paths, holdfast_kademlia::MAX_PATHS),
             ("lookup_queries", config.lookup_queries, 10_000),
             ("lookups", config.lookups, 65_536),
         ] {
-            if !(1..=most).contains(&value) {
-                return Err(SettingsError::Range(name, 1, most));
+            if !(1..=max).contains(&value) {
+                return Err(SettingsError::Range(name, 1, max));
             }
         }
         Ok(())
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_work_is_refused() {
+    fn what_cannot_work_is_rejected() {
         let settings = |change: fn(&mut Settings)| {
             let mut settings = Settings::default();
             change(&mut settings);

@@ -111,7 +111,7 @@ impl Dht {
 /// The IDs of this host's nodes. They are distinct and far apart, so that a host failure does not take out a contiguous
 /// part of the ID space (BEP 45, "Mandatory").
 struct Ids {
-    taken: BTreeSet<Id>,
+    used: BTreeSet<Id>,
     /// Where possible, any two IDs share fewer leading bits than this.
     nearest: u32,
 }
@@ -126,25 +126,25 @@ impl Ids {
     /// Creates the set for these nodes, starting with their configured IDs.
     fn of(nodes: &[LocalNode]) -> Ids {
         Ids {
-            taken: nodes.iter().filter_map(|node| node.id).collect(),
+            used: nodes.iter().filter_map(|node| node.id).collect(),
             nearest: nodes.len().next_power_of_two().ilog2() + Ids::SLACK,
         }
     }
 
     fn has(&self, id: Id) -> bool {
-        self.taken.contains(&id)
+        self.used.contains(&id)
     }
 
     fn add(&mut self, id: Id) {
-        self.taken.insert(id);
+        self.used.insert(id);
     }
 
     /// Generates an ID that is not close to the others.
     fn draw(&self, mut draw: impl FnMut() -> Id) -> Id {
         let is_near = |id: Id| {
             // The ID with the longest common prefix is the next one above or below.
-            let below = self.taken.range(..=id).next_back();
-            let above = self.taken.range(id..).next();
+            let below = self.used.range(..=id).next_back();
+            let above = self.used.range(id..).next();
             let mut both = below.into_iter().chain(above);
             both.any(|other| other.shared_bits(id) >= self.nearest)
         };
@@ -224,9 +224,9 @@ impl Start<'_> {
         let mut node = Node::new(id, self.config.clone(), now, self.rng);
         node.listens_at(local.port());
         // Saved contacts last responded at an unknown time, so mark them questionable until they respond again.
-        let answered = now.saturating_sub(QUESTIONABLE_AFTER + 1);
+        let responded_at = now.saturating_sub(QUESTIONABLE_AFTER + 1);
         for contact in saved {
-            node.adopt(answered, *contact);
+            node.adopt(responded_at, *contact);
         }
         Ok(Half {
             node,
@@ -283,8 +283,8 @@ mod tests {
 
     /// The most first bits that two of these ids share.
     fn nearest(ids: &Ids) -> u32 {
-        let taken: Vec<Id> = ids.taken.iter().copied().collect();
-        let near = taken.windows(2).map(|two| two[0].shared_bits(two[1]));
+        let used: Vec<Id> = ids.used.iter().copied().collect();
+        let near = used.windows(2).map(|two| two[0].shared_bits(two[1]));
         near.max().unwrap_or(0)
     }
 
@@ -295,7 +295,7 @@ mod tests {
             let id = ids.draw(|| draw(number, &mut rng));
             ids.add(id);
         }
-        assert_eq!(ids.taken.len(), count, "each has its own");
+        assert_eq!(ids.used.len(), count, "each has its own");
         ids
     }
 

@@ -75,7 +75,8 @@ impl Reach<'_> {
                     .await
             }
             ExtendedCommand::ConditionalWrite(writes) => {
-                self.admit_writes(writes.iter().map(|one| &one.write)).await
+                self.admit_writes(writes.iter().map(|conditional| &conditional.write))
+                    .await
             }
             ExtendedCommand::Alias(actions) => self.admit_alias_actions(actions),
             ExtendedCommand::Rollover(name, definition, actions) => {

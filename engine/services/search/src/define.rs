@@ -56,7 +56,7 @@ impl Reach<'_> {
     ) -> Result<Level, SearchError> {
         let (name, own) = (name.to_owned(), definition.clone());
         let composed = self
-            .look(move |store, _| Ok(store.with_templates(&name, &own)?.into_owned()))
+            .with_store(move |store, _| Ok(store.with_templates(&name, &own)?.into_owned()))
             .await?;
         let composed = composed.unwrap_or_else(|| definition.clone());
         let now = self.now();

@@ -24,10 +24,10 @@ pub trait Embedder: Send + Sync {
     ) -> BoxFuture<'a, Result<Embedded, Problem>>;
 }
 
-/// Returns the members of `wanted` that `present` lacks. A field that exists is left as it is.
-fn missing(wanted: &Value, present: &Value) -> Option<Value> {
-    match wanted {
-        _ if present.is_null() => Some(wanted.clone()),
+/// Returns the members of `desired` that `present` lacks. A field that exists is left as it is.
+fn missing(desired: &Value, present: &Value) -> Option<Value> {
+    match desired {
+        _ if present.is_null() => Some(desired.clone()),
         Value::Object(members) if !present["type"].is_string() => {
             let lacking = members.iter().filter_map(|(name, member)| {
                 Some((name.clone(), missing(member, &present[name])?))
@@ -40,10 +40,10 @@ fn missing(wanted: &Value, present: &Value) -> Option<Value> {
     }
 }
 
-/// Adds the members of `wanted` that `meta` lacks, recursively.
-fn complete_meta(meta: &mut Value, wanted: &Value) -> Result<(), Problem> {
-    match (meta, wanted) {
-        (meta @ Value::Null, _) => meta.clone_from(wanted),
+/// Adds the members of `desired` that `meta` lacks, recursively.
+fn complete_meta(meta: &mut Value, desired: &Value) -> Result<(), Problem> {
+    match (meta, desired) {
+        (meta @ Value::Null, _) => meta.clone_from(desired),
         (Value::Object(present), Value::Object(members)) => {
             for (name, member) in members {
                 complete_meta(present.entry(name).or_insert(Value::Null), member)?;

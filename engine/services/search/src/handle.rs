@@ -16,7 +16,7 @@ use holdfast_api::{
 };
 use holdfast_fulltext::{
     Absent, Action, Command, ConditionalWrite, Done, Error, ErrorKind, ExtendedCommand, IndexInfo,
-    Mutant, Store, View, Write, WriteOptions, Written, reading, while_wanted,
+    Mutant, Store, View, Write, WriteOptions, Written, reading, with_cancellation,
 };
 use holdfast_host::Disk;
 use holdfast_planted::planted;
@@ -199,9 +199,9 @@ impl<'a> Reach<'a> {
     }
 
     /// Runs a function on the store, blocking commands meanwhile. Returns `None` if the cluster has never had an index.
-    pub async fn look<T: Send + 'static>(
+    pub async fn with_store<T: Send + 'static>(
         self,
-        look: impl FnOnce(&mut Store, &mut dyn Disk) -> Result<T, Error> + Clone + Send + 'static,
+        operation: impl FnOnce(&mut Store, &mut dyn Disk) -> Result<T, Error> + Clone + Send + 'static,
     ) -> Result<Option<T>, SearchError> {
         let consistency = if planted!(self.handle.mutant, StaleRead) {
             Consistency::Stale
@@ -209,7 +209,7 @@ impl<'a> Reach<'a> {
             self.consistency
         };
         let (group, host) = (&self.handle.group, &self.backend.host);
-        let found = group.call(host, consistency, |access| in_store(access, look));
+        let found = group.call(host, consistency, |access| in_store(access, operation));
         Ok(found.await?.transpose()?)
     }
 
@@ -218,26 +218,26 @@ impl<'a> Reach<'a> {
         names: &str,
         absent: Absent,
     ) -> Result<Vec<IndexInfo>, SearchError> {
-        let asked = self.readable(names)?;
+        let requested = self.readable(names)?;
         let found = self
-            .look(move |store, _| store.describe(&asked, absent))
+            .with_store(move |store, _| store.describe(&requested, absent))
             .await?;
         Ok(found.map_or_else(|| absent.check(names).map(|()| Vec::new()), Ok)?)
     }
 
     pub async fn views(self, names: &str, absent: Absent) -> Result<Vec<Arc<View>>, SearchError> {
-        let asked = self.searchable(names)?;
+        let requested = self.searchable(names)?;
         let found = self
-            .look(move |store, disk| store.views(disk, &asked, absent))
+            .with_store(move |store, disk| store.views(disk, &requested, absent))
             .await?;
         self.filtered(found.map_or_else(|| absent.check(names).map(|()| Vec::new()), Ok)?)
             .await
     }
 
     pub async fn view(self, name: &str, version: Option<u64>) -> Result<Arc<View>, SearchError> {
-        let asked = self.searchable(name)?;
+        let requested = self.searchable(name)?;
         let view = self
-            .look(move |store, disk| store.view(disk, &asked, version))
+            .with_store(move |store, disk| store.view(disk, &requested, version))
             .await?;
         Ok(self
             .filtered(vec![view.ok_or_else(|| Error::no_index(name))?])
@@ -262,12 +262,17 @@ impl<'a> Reach<'a> {
         // This future is dropped when the client disconnects. The job holds its permit until it detects the
         // cancellation.
         let waiting = Arc::new(());
-        let wanted = Arc::downgrade(&waiting);
+        let weak_waiting = Arc::downgrade(&waiting);
         let turn = self.handle.searches.clone().acquire_owned().await;
         let (found, _) = self
             .backend
             .host
-            .blocking(move |disk| (while_wanted(&wanted, || reading(disk, search)), turn))
+            .blocking(move |disk| {
+                (
+                    with_cancellation(&weak_waiting, || reading(disk, search)),
+                    turn,
+                )
+            })
             .await;
         if let Some(error) = found
             .as_ref()
@@ -276,7 +281,7 @@ impl<'a> Reach<'a> {
             .cloned()
         {
             // Let the state machine record the corruption.
-            let _ = self.look(|_, _| Err::<(), _>(error)).await;
+            let _ = self.with_store(|_, _| Err::<(), _>(error)).await;
         }
         Ok(found?)
     }
@@ -374,14 +379,17 @@ impl<'a> Reach<'a> {
                     self.propose_extended(ExtendedCommand::Write(
                         batch
                             .into_iter()
-                            .map(|one| (one.write, one.options))
+                            .map(|conditional| (conditional.write, conditional.options))
                             .collect(),
                     ))
                     .await
                 }
                 Level::Original => {
                     self.propose(Command::Write(
-                        batch.into_iter().map(|one| one.write).collect(),
+                        batch
+                            .into_iter()
+                            .map(|conditional| conditional.write)
+                            .collect(),
                     ))
                     .await
                 }
@@ -404,13 +412,17 @@ impl<'a> Reach<'a> {
         }
         self.parameters.map_or(Ok(()), Parameters::finish)?;
         if self.handle.has_corrupt_file.load(Ordering::Relaxed) {
-            let names: BTreeSet<String> =
-                writes.iter().map(|one| one.write.index.clone()).collect();
+            let names: BTreeSet<String> = writes
+                .iter()
+                .map(|conditional| conditional.write.index.clone())
+                .collect();
             names
                 .iter()
                 .try_for_each(|name| self.check_names(WRITES, name))?;
-            self.look(move |store, _| names.iter().try_for_each(|name| store.check_intact(name)))
-                .await?;
+            self.with_store(move |store, _| {
+                names.iter().try_for_each(|name| store.check_intact(name))
+            })
+            .await?;
         }
         // This also upgrades the store, so that an index that a write creates gets the current analysis.
         if self.level().await? < Level::Version29 {
@@ -422,7 +434,7 @@ impl<'a> Reach<'a> {
         }
         if writes
             .iter()
-            .any(|one| one.external_version.is_some() || one.requires_alias)
+            .any(|conditional| conditional.external_version.is_some() || conditional.requires_alias)
         {
             return self
                 .require(Level::Upgraded)
@@ -432,7 +444,7 @@ impl<'a> Reach<'a> {
 
         let has_options = writes
             .iter()
-            .any(|one| one.options != WriteOptions::default());
+            .any(|conditional| conditional.options != WriteOptions::default());
         if !has_options {
             return Ok(Level::Original);
         }
@@ -450,15 +462,15 @@ impl<'a> Reach<'a> {
     ) -> Result<BTreeSet<String>, SearchError> {
         let names: BTreeSet<String> = writes
             .iter()
-            .filter(|one| one.write.action != Action::Delete)
-            .map(|one| one.write.index.clone())
+            .filter(|conditional| conditional.write.action != Action::Delete)
+            .map(|conditional| conditional.write.index.clone())
             .collect();
         if names.is_empty() {
             return Ok(names);
         }
 
         let mut missing = names.clone();
-        let missing = self.look(move |store, _| {
+        let missing = self.with_store(move |store, _| {
             let is_missing = |name: &String| {
                 let found = store.describe(name, Absent::Skipped);
                 found.is_ok_and(|indexes| indexes.is_empty())

@@ -8,7 +8,7 @@ use holdfast_replica::{
     Consistency, DiskAccess, DiskCommand, DiskHandle, DiskMachineError, RequestError, SegmentFiles,
     SegmentMachine,
 };
-use holdfast_segments::{Segments, SegmentsError, Version, noted_damage};
+use holdfast_segments::{Segments, SegmentsError, Version, marked_corrupt};
 use std::{any::Any, path::Path, sync::Arc};
 use tokio::sync::watch;
 
@@ -28,7 +28,7 @@ pub struct Indexes {
     store: Store,
     files: SegmentFiles,
     /// The version that is being sent to another replica.
-    held: Option<Version>,
+    pinned: Option<Version>,
     due: watch::Sender<Due>,
 }
 
@@ -76,7 +76,7 @@ impl Indexes {
     /// Fails if files are corrupt, including corruption that was recorded earlier, or on a disk error.
     pub fn open(disk: &mut dyn Disk, options: IndexesOptions) -> Result<Indexes, SegmentsError> {
         let (directory, identity) = (options.store.directory.clone(), options.store.identity);
-        let noted = noted_damage(disk, &directory)?.filter(|_| options.mends);
+        let noted = marked_corrupt(disk, &directory)?.filter(|_| options.mends);
         let open = if options.mends {
             Store::open
         } else {
@@ -108,7 +108,7 @@ impl Indexes {
             due: watch::Sender::new(Due::of(&store)),
             store,
             files,
-            held: None,
+            pinned: None,
         })
     }
 
@@ -183,7 +183,7 @@ impl SegmentMachine for Indexes {
     }
 
     fn segments(&mut self) -> (&mut Segments, &mut Option<Version>) {
-        (self.store.segments(), &mut self.held)
+        (self.store.segments(), &mut self.pinned)
     }
 
     fn cached_bytes(&self) -> usize {

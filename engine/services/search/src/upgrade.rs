@@ -70,7 +70,7 @@ impl Reach<'_> {
         }
 
         let state = self
-            .look(|store, _| {
+            .with_store(|store, _| {
                 Ok((
                     store.is_version_29(),
                     store.is_upgraded(),
@@ -143,13 +143,14 @@ impl Reach<'_> {
         }
         self.require(Level::Upgraded).await?;
 
-        let is_affected = self.look(move |store, _| {
+        let is_affected = self.with_store(move |store, _| {
             // The command itself reports an invalid definition.
             let mut composed = indexes
                 .iter()
                 .filter_map(|(name, own)| store.with_templates(name, own).ok());
-            Ok(composed
-                .any(|one| Definition::new_needs_version_29(&one["settings"], &one["mappings"])))
+            Ok(composed.any(|template| {
+                Definition::new_needs_version_29(&template["settings"], &template["mappings"])
+            }))
         });
         if is_affected.await? == Some(true) {
             self.require(Level::Version29).await?;

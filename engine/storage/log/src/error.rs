@@ -63,7 +63,7 @@ pub enum LogError {
         /// The byte offset in the file.
         offset: u64,
         /// The kind of corruption.
-        reason: DamageReason,
+        reason: CorruptionReason,
     },
     /// A durable segment is missing or truncated. Nothing was changed on disk.
     #[error("records {first} to {last} are missing: no segment contains them")]
@@ -116,7 +116,7 @@ impl LogError {
 
 /// The kind of corruption found in a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DamageReason {
+pub enum CorruptionReason {
     /// The segment's header does not match its checksum.
     SegmentHeader,
     /// The segment header is intact, but its first position differs from the file name.
@@ -137,18 +137,18 @@ pub enum DamageReason {
     TornTail,
 }
 
-impl fmt::Display for DamageReason {
+impl fmt::Display for CorruptionReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            DamageReason::SegmentHeader => "unreadable segment header",
-            DamageReason::Misnamed => "segment header does not match the file name",
-            DamageReason::Short => "unexpected end of file",
-            DamageReason::Zeros => "zeros instead of a record",
-            DamageReason::Header => "unreadable record header",
-            DamageReason::Misplaced => "record with the wrong position",
-            DamageReason::Chain => "broken checksum chain",
-            DamageReason::Payload => "payload checksum mismatch",
-            DamageReason::TornTail => "torn tail",
+            CorruptionReason::SegmentHeader => "unreadable segment header",
+            CorruptionReason::Misnamed => "segment header does not match the file name",
+            CorruptionReason::Short => "unexpected end of file",
+            CorruptionReason::Zeros => "zeros instead of a record",
+            CorruptionReason::Header => "unreadable record header",
+            CorruptionReason::Misplaced => "record with the wrong position",
+            CorruptionReason::Chain => "broken checksum chain",
+            CorruptionReason::Payload => "payload checksum mismatch",
+            CorruptionReason::TornTail => "torn tail",
         })
     }
 }

@@ -165,14 +165,14 @@ mod tests {
     fn names_have_one_spelling() {
         assert_eq!(segment_name(0x2a), "000000000000002a.log");
         assert_eq!(parse_segment_name("000000000000002a.log"), Some(0x2a));
-        for wrong in [
+        for invalid in [
             "2a.log",
             "000000000000002A.log",
             "+00000000000002a.log",
             "000000000000002a.tmp",
             "x",
         ] {
-            assert_eq!(parse_segment_name(wrong), None, "{wrong}");
+            assert_eq!(parse_segment_name(invalid), None, "{invalid}");
         }
     }
 

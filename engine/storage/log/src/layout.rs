@@ -1,7 +1,7 @@
 //! The list of segments, and reading from segments that are known to be intact.
 
 use crate::{
-    DamageReason, LogError, Mutant, Options,
+    CorruptionReason, LogError, Mutant, Options,
     error::io_error,
     format::{RecordHeader, SECTOR_BYTES, SEGMENT_HEADER_BYTES, SegmentHeader, seed, segment_name},
     reader::{Cursor, ReadOptions, SegmentReader, Step},
@@ -165,7 +165,7 @@ impl Layout {
         let (offset, reason) = match step {
             Step::Hole { offset, reason } => (offset, reason),
             Step::TooLarge { length } => return self.too_large(cursor.position, length),
-            Step::End | Step::Record { .. } => (cursor.offset, DamageReason::Short),
+            Step::End | Step::Record { .. } => (cursor.offset, CorruptionReason::Short),
         };
         LogError::Damaged {
             segment: segment_name(segment),

@@ -1,6 +1,6 @@
 //! A segmented append-only log and a crash-atomic register on a [`Disk`](holdfast_host::Disk).
 
-mod ends;
+mod compat;
 mod error;
 mod format;
 mod layout;
@@ -11,9 +11,11 @@ mod reader;
 mod recovery;
 mod register;
 mod split_register;
+mod truncate;
 mod verify;
 
-pub use error::{DamageReason, LogError};
+pub use compat::*;
+pub use error::{CorruptionReason, LogError};
 pub use log::{Log, Options, Record, WRITE_BUFFER_BYTES, oldest_segment};
 pub use mutant::Mutant;
 pub use recovery::{Recovery, TornTail};

@@ -20,7 +20,7 @@ use std::{
 /// one record.
 pub const WRITE_BUFFER_BYTES: usize = 64 * 1024 * 1024;
 /// The buffer capacity that is retained after a flush.
-const KEPT_BUFFER_BYTES: usize = 1024 * 1024;
+const RETAINED_BUFFER_BYTES: usize = 1024 * 1024;
 /// Larger writes do not preallocate: writing their bytes twice would cost more than it saves.
 const SMALL_WRITE_BYTES: usize = 64 * 1024;
 
@@ -249,7 +249,7 @@ impl Log {
         self.tail.offset = round_up(self.tail.offset, SECTOR_BYTES);
         assert_eq!(self.tail.offset, self.active.written);
         self.buffer.clear();
-        self.buffer.shrink_to(KEPT_BUFFER_BYTES);
+        self.buffer.shrink_to(RETAINED_BUFFER_BYTES);
         self.flushed_next = self.tail.position;
         Ok(())
     }
@@ -262,8 +262,8 @@ impl Log {
         let end = self.active.written + portion.len() as u64;
         let is_last = portion.end == self.buffer.len();
         if is_last && portion.len() <= SMALL_WRITE_BYTES && end > self.active.preallocated {
-            let room = self.layout.options.segment_bytes.saturating_sub(end);
-            let zeros = preallocated_bytes(end).min(room / SECTOR_BYTES * SECTOR_BYTES);
+            let available = self.layout.options.segment_bytes.saturating_sub(end);
+            let zeros = preallocated_bytes(end).min(available / SECTOR_BYTES * SECTOR_BYTES);
             self.active.preallocated = end + zeros;
             portion.end += zeros as usize;
             self.buffer.resize(portion.end, 0);

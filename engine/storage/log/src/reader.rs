@@ -1,7 +1,7 @@
 //! Sequential reading of one segment with bounded memory.
 
 use crate::{
-    DamageReason,
+    CorruptionReason,
     format::{
         BadSegmentHeader, RECORD_ALIGNMENT, RECORD_HEADER_BYTES, RecordHeader, SECTOR_BYTES,
         SEGMENT_HEADER_BYTES, SegmentHeader, record_bytes, round_up,
@@ -36,7 +36,10 @@ pub(crate) enum Step {
     /// The end of the written data.
     End,
     /// Data that is not the expected record.
-    Hole { offset: u64, reason: DamageReason },
+    Hole {
+        offset: u64,
+        reason: CorruptionReason,
+    },
 }
 
 /// The evidence found after a hole.
@@ -158,22 +161,22 @@ impl SegmentReader {
             return Ok(Step::End);
         }
         if !self.load(disk, offset, RECORD_HEADER_BYTES as u64)? {
-            return hole(DamageReason::Short);
+            return hole(CorruptionReason::Short);
         }
         let bytes = self.loaded(offset, RECORD_HEADER_BYTES as u64);
         let Some(header) = RecordHeader::decode(bytes, self.seed) else {
             let zeros = bytes.iter().all(|byte| *byte == 0);
             return hole(if zeros {
-                DamageReason::Zeros
+                CorruptionReason::Zeros
             } else {
-                DamageReason::Header
+                CorruptionReason::Header
             });
         };
         if header.position != cursor.position {
-            return hole(DamageReason::Misplaced);
+            return hole(CorruptionReason::Misplaced);
         }
         if header.chain != cursor.chain {
-            return hole(DamageReason::Chain);
+            return hole(CorruptionReason::Chain);
         }
         if header.length > self.max_record_bytes {
             return Ok(Step::TooLarge {
@@ -181,10 +184,10 @@ impl SegmentReader {
             });
         }
         if !self.load(disk, offset, record_bytes(header.length))? {
-            return hole(DamageReason::Short);
+            return hole(CorruptionReason::Short);
         }
         if crc32c(self.payload(offset, &header)) != header.payload_checksum {
-            return hole(DamageReason::Payload);
+            return hole(CorruptionReason::Payload);
         }
         Ok(Step::Record { offset, header })
     }
@@ -198,7 +201,7 @@ impl SegmentReader {
     ) -> io::Result<Step> {
         let Step::Hole {
             offset,
-            reason: DamageReason::Zeros,
+            reason: CorruptionReason::Zeros,
         } = step
         else {
             return Ok(step);

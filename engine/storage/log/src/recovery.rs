@@ -1,14 +1,14 @@
 //! Log recovery: scanning all records on open, and distinguishing a torn tail from corruption.
 
 use crate::{
-    DamageReason, Log, LogError, Mutant, Options, Record,
-    ends::{finish_cut, list_segments, remove_left_over, remove_segments, restart},
+    CorruptionReason, Log, LogError, Mutant, Options, Record,
     error::io_error,
     format::{BadSegmentHeader, SECTOR_BYTES, SegmentHeader, round_up, segment_name},
     layout::{Layout, Segment, TEMPORARY, after},
     log::{Active, Health},
     manifest::{Cut, Manifest, ManifestState},
     reader::{Cursor, Evidence, SegmentReader, Step},
+    truncate::{finish_cut, list_segments, remove_left_over, remove_segments, restart},
 };
 use holdfast_host::{Disk, OpenMode};
 use holdfast_planted::planted;
@@ -205,7 +205,7 @@ struct Hole {
     file: usize,
     offset: u64,
     /// The reason, or `None` if the file ends cleanly there.
-    reason: Option<DamageReason>,
+    reason: Option<CorruptionReason>,
 }
 
 struct Scan {
@@ -282,7 +282,7 @@ impl Scan {
         first: u64,
         limit: u64,
         visitor: &mut dyn FnMut(Record<'_>),
-    ) -> Result<Option<(u64, Option<DamageReason>)>, LogError> {
+    ) -> Result<Option<(u64, Option<CorruptionReason>)>, LogError> {
         let path = self.layout.path(first);
         let io = |error| io_error("read", &path)(error);
         let header = reader.header(disk).map_err(io)?;
@@ -328,10 +328,10 @@ impl Scan {
         &self,
         first: u64,
         header: Result<SegmentHeader, BadSegmentHeader>,
-    ) -> Result<Result<SegmentHeader, DamageReason>, LogError> {
+    ) -> Result<Result<SegmentHeader, CorruptionReason>, LogError> {
         let header = match header {
             Ok(header) => header,
-            Err(BadSegmentHeader::Unreadable) => return Ok(Err(DamageReason::SegmentHeader)),
+            Err(BadSegmentHeader::Unreadable) => return Ok(Err(CorruptionReason::SegmentHeader)),
             Err(BadSegmentHeader::FutureVersion(version)) => {
                 return Err(LogError::FutureVersion {
                     file: segment_name(first),
@@ -348,11 +348,11 @@ impl Scan {
             });
         }
         if header.first != first {
-            return Ok(Err(DamageReason::Misnamed));
+            return Ok(Err(CorruptionReason::Misnamed));
         }
         // The records before the first segment have been removed, so its checksum chain cannot be verified.
         if first != self.state.floor && header.chain != self.cursor.chain {
-            return Ok(Err(DamageReason::Chain));
+            return Ok(Err(CorruptionReason::Chain));
         }
         Ok(Ok(header))
     }
@@ -419,7 +419,7 @@ impl Scan {
                 first: position,
                 last: position,
                 offset: hole.offset,
-                reason: DamageReason::TornTail,
+                reason: CorruptionReason::TornTail,
             });
         }
         Ok(Some(TornTail {

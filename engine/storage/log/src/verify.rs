@@ -1,7 +1,7 @@
 //! Read-only verification of a log, one segment at a time.
 
 use crate::{
-    DamageReason, LogError, Options,
+    CorruptionReason, LogError, Options,
     error::io_error,
     format::{SEGMENT_HEADER_BYTES, parse_segment_name, segment_name},
     layout::{Layout, after},
@@ -124,7 +124,7 @@ impl Verifier {
 struct Gap {
     cursor: Cursor,
     offset: u64,
-    reason: DamageReason,
+    reason: CorruptionReason,
 }
 
 /// Reads a segment's records. Returns `None` if they reach `next`, the first position of the following segment.
@@ -148,14 +148,14 @@ fn find_gap(
         chain: header.as_ref().map_or(0, |header| header.chain),
     };
     if header.is_err() {
-        return gap(cursor, 0, DamageReason::SegmentHeader);
+        return gap(cursor, 0, CorruptionReason::SegmentHeader);
     }
     while Some(cursor.position) != next {
         match reader.step(disk, &cursor)? {
             Step::Record { offset, header } => cursor = after(offset, &header),
             Step::Hole { offset, reason } => return gap(cursor, offset, reason),
             Step::End | Step::TooLarge { .. } => {
-                return gap(cursor, cursor.offset, DamageReason::Short);
+                return gap(cursor, cursor.offset, CorruptionReason::Short);
             }
         }
     }

@@ -11,7 +11,7 @@ const MAX_MARKER_BYTES: u64 = 4096;
 const READ_CHUNK_BYTES: usize = 1 << 20;
 
 /// Marks a segment file as corrupt, for the next start. Returns false if the name is not that of a segment file.
-pub fn note_damage(disk: &mut dyn Disk, directory: &Path, file: &str) -> io::Result<bool> {
+pub fn mark_corrupt(disk: &mut dyn Disk, directory: &Path, file: &str) -> io::Result<bool> {
     if Segment::of_file(file, 0).is_none() {
         return Ok(false);
     }
@@ -19,9 +19,9 @@ pub fn note_damage(disk: &mut dyn Disk, directory: &Path, file: &str) -> io::Res
     Ok(true)
 }
 
-/// Returns the name of the segment file that was [marked](note_damage) as corrupt, if any. If the file has since been
+/// Returns the name of the segment file that was [marked](mark_corrupt) as corrupt, if any. If the file has since been
 /// replaced with an intact copy, removes the marker instead.
-pub fn noted_damage(disk: &mut dyn Disk, directory: &Path) -> io::Result<Option<String>> {
+pub fn marked_corrupt(disk: &mut dyn Disk, directory: &Path) -> io::Result<Option<String>> {
     let name = match read_file(disk, &directory.join(MARKER), MAX_MARKER_BYTES) {
         Ok(name) => String::from_utf8(name).ok(),
         Err(error) if error.kind() == io::ErrorKind::NotFound => None,

@@ -166,6 +166,6 @@ impl State {
     }
 }
 
-pub(crate) fn corrupt(file: String, why: &'static str) -> SegmentsError {
-    SegmentsError::Damaged { file, why }
+pub(crate) fn corrupt(file: String, reason: &'static str) -> SegmentsError {
+    SegmentsError::Damaged { file, why: reason }
 }

@@ -5,12 +5,13 @@
 //! - A [`Version`] keeps its segments readable until it is dropped. A [retained](Segments::keep) version, such as a
 //!   snapshot, survives restarts without copying any data.
 //! - To copy a version, another member needs its [manifest](Version::encode) and the segments that the member
-//!   [lacks](Segments::lacks). A corrupt file is [marked](note_damage) and then [restored](restore) from another
+//!   [lacks](Segments::lacks). A corrupt file is [marked](mark_corrupt) and then [restored](restore) from another
 //!   member's copy.
 //!
 //! The crate's `README.md` documents the file formats byte by byte.
 
 mod cache;
+mod compat;
 mod corruption;
 mod error;
 mod format;
@@ -20,7 +21,8 @@ mod store;
 mod verify;
 mod writer;
 
-pub use corruption::{note_damage, noted_damage, restore, verify};
+pub use compat::*;
+pub use corruption::{mark_corrupt, marked_corrupt, restore, verify};
 pub use error::SegmentsError;
 pub use format::{BLOCK_BYTES, Manifest, Segment};
 pub use mutant::Mutant;

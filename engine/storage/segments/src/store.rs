@@ -59,7 +59,7 @@ pub struct Segments {
     /// Earlier versions that may still have readers.
     earlier: Vec<Version>,
     /// Versions that are retained until they are released, by number.
-    kept: BTreeMap<u64, Version>,
+    retained: BTreeMap<u64, Version>,
     /// Finished segments that no commit references yet.
     uncommitted: BTreeSet<Segment>,
     /// All segments that have a file.
@@ -79,7 +79,7 @@ impl Segments {
             state: 0,
             current: Version(Arc::default()),
             earlier: Vec::new(),
-            kept: BTreeMap::new(),
+            retained: BTreeMap::new(),
             uncommitted: BTreeSet::new(),
             on_disk: BTreeSet::new(),
             written: 0,
@@ -92,8 +92,8 @@ impl Segments {
         for name in names.iter().rev().filter(|name| is_state_file(name)) {
             match segments.load_state(disk, name) {
                 Err(_) if planted!(mutant, OlderInstead) => {}
-                taken => {
-                    taken?;
+                loaded => {
+                    loaded?;
                     // The state may exist only in the page cache, and after a failed sync no later sync would write it.
                     // Rewrite it before removing anything.
                     if !planted!(mutant, FoundUnsynced) {
@@ -113,7 +113,7 @@ impl Segments {
         let path = self.options.directory.join(name);
         let bytes = read_file(disk, &path, MAX_STATE_BYTES)?;
         let state = State::decode(self.options.identity, &bytes);
-        let (number, versions) = state.map_err(|why| corrupt(name.to_owned(), why))?;
+        let (number, versions) = state.map_err(|reason| corrupt(name.to_owned(), reason))?;
         let mut versions = versions
             .into_iter()
             .map(|version| Version(Arc::new(version)));
@@ -121,7 +121,7 @@ impl Segments {
         self.current = versions
             .next()
             .expect("a state file lists at least one version");
-        self.kept = versions.map(|kept| (kept.number, kept)).collect();
+        self.retained = versions.map(|version| (version.number, version)).collect();
         Ok(())
     }
 
@@ -153,7 +153,7 @@ impl Segments {
 
     /// Returns the segments of all live versions, and those that the next commit may reference.
     fn needed(&self) -> BTreeSet<Segment> {
-        let versions = self.earlier.iter().chain(self.kept.values());
+        let versions = self.earlier.iter().chain(self.retained.values());
         let versions = versions.chain([&self.current]);
         let named = versions.flat_map(|version| version.segments.iter().copied());
         named.chain(self.uncommitted.iter().copied()).collect()
@@ -216,7 +216,10 @@ impl Segments {
         segments: Vec<Segment>,
         note: Vec<u8>,
     ) -> Result<Version, SegmentsError> {
-        if let Some(unknown) = segments.iter().find(|one| !self.on_disk.contains(one)) {
+        if let Some(unknown) = segments
+            .iter()
+            .find(|segment| !self.on_disk.contains(segment))
+        {
             return Err(SegmentsError::Unknown(unknown.file_name()));
         }
         let manifest = Manifest {
@@ -253,7 +256,7 @@ impl Segments {
             let unfinished = directory.join(format!("{name}{UNFINISHED}"));
             let file = disk.open(&unfinished, OpenMode::Create)?;
             let written = (|| {
-                let versions = [&self.current].into_iter().chain(self.kept.values());
+                let versions = [&self.current].into_iter().chain(self.retained.values());
                 let versions = versions.map(|version| &**version);
                 let state = State::encode(self.options.identity, self.state + 1, versions);
                 disk.set_len(file, 0)?;
@@ -291,33 +294,33 @@ impl Segments {
         let needed = self.needed();
         let directory = &self.options.directory;
         // A failed removal is retried on the next call.
-        self.on_disk.retain(|one| {
-            needed.contains(one) || disk.remove(&directory.join(one.file_name())).is_err()
+        self.on_disk.retain(|segment| {
+            needed.contains(segment) || disk.remove(&directory.join(segment.file_name())).is_err()
         });
     }
 
     /// Retains a version, across restarts, until it is released. Its segments are not copied.
     pub fn keep(&mut self, disk: &mut dyn Disk, version: &Version) -> Result<(), SegmentsError> {
-        let before = self.kept.insert(version.number, version.clone());
-        let kept = self.publish(disk);
-        if kept.is_err() && before.is_none() {
-            self.kept.remove(&version.number);
+        let before = self.retained.insert(version.number, version.clone());
+        let published = self.publish(disk);
+        if published.is_err() && before.is_none() {
+            self.retained.remove(&version.number);
         }
-        kept
+        published
     }
 
     /// Returns the retained versions, oldest first.
-    pub fn kept(&self) -> impl Iterator<Item = &Version> {
-        self.kept.values()
+    pub fn retained(&self) -> impl Iterator<Item = &Version> {
+        self.retained.values()
     }
 
     /// Releases a retained version.
     pub fn release(&mut self, disk: &mut dyn Disk, number: u64) -> Result<(), SegmentsError> {
-        let Some(released) = self.kept.remove(&number) else {
+        let Some(released) = self.retained.remove(&number) else {
             return Ok(());
         };
         if let Err(error) = self.publish(disk) {
-            self.kept.insert(number, released);
+            self.retained.insert(number, released);
             return Err(error);
         }
         drop(released);
@@ -376,7 +379,7 @@ impl Segments {
     }
 
     /// Reads a range of a segment through the block cache. Intended for random access.
-    pub fn piece(
+    pub fn read_range(
         &self,
         disk: &mut dyn Disk,
         segment: Segment,

@@ -30,7 +30,7 @@ fn referenced(
         return Ok(BTreeSet::new());
     };
     let bytes = read_file(disk, &directory.join(&name), MAX_STATE_BYTES)?;
-    let (_, versions) = State::decode(identity, &bytes).map_err(|why| corrupt(name, why))?;
+    let (_, versions) = State::decode(identity, &bytes).map_err(|reason| corrupt(name, reason))?;
     Ok(versions
         .into_iter()
         .flat_map(|version| version.segments)

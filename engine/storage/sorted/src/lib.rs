@@ -5,6 +5,7 @@
 
 mod block;
 mod cache;
+mod compat;
 mod filter;
 mod merge;
 mod reader;

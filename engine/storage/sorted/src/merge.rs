@@ -39,7 +39,9 @@ impl Eq for First<'_> {}
 impl<'a> Merged<'a> {
     /// Merges the cursors, starting at their current positions.
     pub fn new(cursors: Vec<Cursor<'a>>) -> Self {
-        let cursors = cursors.into_iter().filter(|one| one.entry().is_some());
+        let cursors = cursors
+            .into_iter()
+            .filter(|cursor| cursor.entry().is_some());
         Merged(cursors.map(First).collect())
     }
 

@@ -26,31 +26,33 @@ struct Source {
 }
 
 impl Source {
-    fn damaged(&self, why: impl fmt::Display) -> io::Error {
-        let message = format!("{} is corrupt: {why}", self.name);
+    fn corruption_error(&self, reason: impl fmt::Display) -> io::Error {
+        let message = format!("{} is corrupt: {reason}", self.name);
         self.cache.note_corruption(&message);
         io::Error::new(io::ErrorKind::InvalidData, message)
     }
 
     fn or_malformed<T>(&self, part: Option<T>) -> io::Result<T> {
-        part.ok_or_else(|| self.damaged("a block is malformed"))
+        part.ok_or_else(|| self.corruption_error("a block is malformed"))
     }
 
     /// Reads a range that ends with a checksum, verifies it, and returns the bytes without the checksum.
     fn read(&self, range: Range<u64>) -> io::Result<Bytes> {
         if range.end > self.file.bytes() || range.start.saturating_add(4) > range.end {
-            return Err(self.damaged("it is truncated"));
+            return Err(self.corruption_error("it is truncated"));
         }
         let mut bytes = vec![0; (range.end - range.start) as usize];
         let read = self.file.read_exact_at(range.start, &mut bytes);
         read.map_err(|error| match holdfast_host::is_corruption(&error) {
-            true => self.damaged(error),
+            true => self.corruption_error(error),
             false => io::Error::new(error.kind(), format!("{}: {error}", self.name)),
         })?;
         let end = bytes.len() - 4;
         if checksum(range.start, &bytes[..end]) != bytes[end..] {
             let at = range.start;
-            return Err(self.damaged(format_args!("the checksum at byte {at} does not match")));
+            return Err(
+                self.corruption_error(format_args!("the checksum at byte {at} does not match"))
+            );
         }
         bytes.truncate(end);
         Ok(bytes.into())
@@ -79,7 +81,7 @@ impl SortedFile {
         let footer_at = bytes.saturating_sub(FOOTER_BYTES);
         let footer = source.read(footer_at..bytes)?;
         let (&[root, filter, entries, note, MAGIC], []) = footer.as_chunks::<8>() else {
-            return Err(source.damaged("it is not a sorted file"));
+            return Err(source.corruption_error("it is not a sorted file"));
         };
         let [root, filter, entries, note] = [root, filter, entries, note].map(u64::from_le_bytes);
         Ok(SortedFile {
@@ -108,8 +110,8 @@ impl SortedFile {
     }
 
     /// Builds a corruption error for content that the owner cannot use.
-    pub fn damaged(&self, why: impl fmt::Display) -> io::Error {
-        self.source.damaged(why)
+    pub fn corruption_error(&self, reason: impl fmt::Display) -> io::Error {
+        self.source.corruption_error(reason)
     }
 
     /// Returns false if the file definitely has no entry with this key. Does no I/O.

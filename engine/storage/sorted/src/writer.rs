@@ -15,7 +15,7 @@ pub struct Writer {
     filter: Vec<u8>,
     entries: u64,
     /// The number of bytes already taken. `ready` holds the bytes not yet taken.
-    taken: u64,
+    bytes_taken: u64,
     ready: Vec<u8>,
 }
 
@@ -26,7 +26,7 @@ impl Writer {
             levels: vec![BlockBuilder::default()],
             filter: filter::with_capacity(keys),
             entries: 0,
-            taken: 0,
+            bytes_taken: 0,
             ready: Vec::new(),
         }
     }
@@ -62,8 +62,8 @@ impl Writer {
 
     /// Passes the next bytes of the file, and their offset, to `write`.
     pub fn take<T>(&mut self, write: impl FnOnce(u64, &[u8]) -> T) -> T {
-        let written = write(self.taken, &self.ready);
-        self.taken += self.ready.len() as u64;
+        let written = write(self.bytes_taken, &self.ready);
+        self.bytes_taken += self.ready.len() as u64;
         self.ready.clear();
         written
     }
@@ -104,7 +104,7 @@ impl Writer {
     /// checksum.
     fn checked(&mut self, write: impl FnOnce(&mut Writer)) -> (u64, usize) {
         let start = self.ready.len();
-        let at = self.taken + start as u64;
+        let at = self.bytes_taken + start as u64;
         write(self);
         let checksum = checksum(at, &self.ready[start..]);
         self.ready.extend_from_slice(&checksum);

@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, io, sync::Arc};
 
 type Model = BTreeMap<(Vec<u8>, u64), Vec<u8>>;
 
-fn place(rng: &mut ChaCha8Rng) -> (Vec<u8>, u64) {
+fn random_key(rng: &mut ChaCha8Rng) -> (Vec<u8>, u64) {
     let mut key = (rng.next_u32() % 5_000).to_string().into_bytes();
     key.resize([0, 2, 4, 4, 4, 700][rng.next_u32() as usize % 6], b'k');
     (key, rng.next_u64() >> (rng.next_u32() % 64))
@@ -18,7 +18,7 @@ fn place(rng: &mut ChaCha8Rng) -> (Vec<u8>, u64) {
 fn model(rng: &mut ChaCha8Rng, entries: usize) -> Model {
     let entry = |number| {
         let length = [0, 9, 200, 9_000][rng.next_u32() as usize % 4];
-        (place(rng), vec![number as u8; length])
+        (random_key(rng), vec![number as u8; length])
     };
     (0..entries).map(entry).collect()
 }
@@ -47,9 +47,9 @@ fn read_all(files: &[SortedFile]) -> io::Result<Model> {
     let cursors: io::Result<_> = files.iter().map(|file| file.seek(b"", 0)).collect();
     let (mut merged, mut all) = (Merged::new(cursors?), Model::new());
     while let Some(entry) = merged.entry() {
-        let place = (entry.key.to_vec(), entry.number);
-        assert!(all.last_key_value().is_none_or(|(last, _)| *last < place));
-        all.insert(place, entry.value.to_vec());
+        let key = (entry.key.to_vec(), entry.number);
+        assert!(all.last_key_value().is_none_or(|(last, _)| *last < key));
+        all.insert(key, entry.value.to_vec());
         merged.advance()?;
     }
     Ok(all)
@@ -63,10 +63,10 @@ fn a_file_finds_what_a_map_finds() {
         let model = model(&mut rng, entries);
         let file = open(bytes_of(&model), &cache).unwrap();
         assert_eq!((file.entries(), file.note()), (model.len() as u64, 7));
-        let absent: Vec<_> = (0..300).map(|_| place(&mut rng)).collect();
-        for sought in model.keys().chain(&absent) {
-            let mut cursor = file.seek(&sought.0, sought.1).unwrap();
-            for expected in model.range(sought..).map(Some).chain([None]).take(3) {
+        let absent: Vec<_> = (0..300).map(|_| random_key(&mut rng)).collect();
+        for target in model.keys().chain(&absent) {
+            let mut cursor = file.seek(&target.0, target.1).unwrap();
+            for expected in model.range(target..).map(Some).chain([None]).take(3) {
                 let found = cursor
                     .entry()
                     .map(|e| (e.key, e.number, cursor.keep(e.value)));
@@ -100,9 +100,9 @@ fn the_filter_has_every_key_and_few_others() {
 #[test]
 fn any_changed_bit_and_any_cut_is_noticed() {
     let mut rng = ChaCha8Rng::seed_from_u64(2);
-    let whole = bytes_of(&model(&mut rng, 40));
+    let intact = bytes_of(&model(&mut rng, 40));
     for round in 0..2_000 {
-        let mut bytes = whole.clone();
+        let mut bytes = intact.clone();
         // The end of the file has its most varied parts.
         let within = [bytes.len(), 300][round % 2];
         let at = bytes.len() - 1 - rng.next_u32() as usize % within;

@@ -17,7 +17,7 @@ use std::{
 };
 
 /// The size in bytes to which the write-ahead log file is truncated after a checkpoint.
-const WAL_BYTES_KEPT: u32 = 16 << 20;
+const WAL_SIZE_LIMIT: u32 = 16 << 20;
 
 /// The number of pages in the write-ahead log that triggers a checkpoint.
 const CHECKPOINT_PAGES: u32 = 1000;
@@ -351,7 +351,11 @@ impl Database {
     }
 
     /// Runs SQLite's integrity check. Returns the first problem, or `None` if there is none. O(content).
-    pub fn damage(&mut self, disk: &mut dyn Disk, now: UnixTime) -> Result<Option<String>, Error> {
+    pub fn check_integrity(
+        &mut self,
+        disk: &mut dyn Disk,
+        now: UnixTime,
+    ) -> Result<Option<String>, Error> {
         self.call(disk, now, |connection| {
             let found: String =
                 connection.query_row("PRAGMA integrity_check(1)", [], |row| row.get(0))?;
@@ -454,7 +458,7 @@ fn connect(name: &str, options: &Options) -> Result<Connection, Error> {
         ("foreign_keys", "ON".to_owned()),
         ("trusted_schema", "OFF".to_owned()),
         ("cell_size_check", "ON".to_owned()),
-        ("journal_size_limit", WAL_BYTES_KEPT.to_string()),
+        ("journal_size_limit", WAL_SIZE_LIMIT.to_string()),
         ("wal_autocheckpoint", CHECKPOINT_PAGES.to_string()),
         ("cache_size", format!("-{}", options.cache_kib)),
     ];

@@ -9,6 +9,7 @@
 //! application SQL: each service owns its tables and statements.
 
 mod checksums;
+mod compat;
 mod database;
 mod hash;
 mod health;

@@ -62,7 +62,7 @@ impl Lines<'_> {
     ) -> Picture {
         let mut body = text((14.0, 47.0), "start", "faint", self.subtitle);
         for (index, (range, name)) in bands.into_iter().enumerate() {
-            let [left, right] = [range.start, range.end].map(|x| AREA.x(self.x.scale.place(x)));
+            let [left, right] = [range.start, range.end].map(|x| AREA.x(self.x.scale.position(x)));
             let (top, width, height) = (AREA.top, (right - left).max(2.0), AREA.bottom - AREA.top);
             body += &format!(
                 "<rect class=\"band\" x=\"{left:.1}\" y=\"{top}\" width=\"{width:.1}\" height=\"{height}\"/>"
@@ -76,15 +76,15 @@ impl Lines<'_> {
             );
         }
         body += &(self.x.grid(AREA) + &self.x.below(AREA));
-        for (place, label) in self.y.scale.ticks() {
-            let y = AREA.y(place);
+        for (position, label) in self.y.scale.ticks() {
+            let y = AREA.y(position);
             body += &segment((AREA.left, y), (AREA.right, y), "grid");
             body += &text((AREA.left - 9.0, y + 4.0), "end", "faint", &label);
         }
         let caption = text((-AREA.y(0.5), 24.0), "middle", "", &self.y.caption());
         body += &format!("<g transform=\"rotate(-90)\">{caption}</g>");
         if let Some((value, [left, right])) = self.divide {
-            let (x, y) = (AREA.x(self.x.scale.place(value)), AREA.top - 6.0);
+            let (x, y) = (AREA.x(self.x.scale.position(value)), AREA.top - 6.0);
             body += &segment((x, y - 8.0), (x, AREA.bottom), "rule");
             body += &text((x - 8.0, y), "end", "group", left);
             body += &text((x + 8.0, y), "start", "group", right);
@@ -104,8 +104,12 @@ impl Lines<'_> {
     }
 
     fn line(&self, series: usize, line: &Line<'_>) -> String {
-        let pixel =
-            |&(x, y): &(f64, f64)| (AREA.x(self.x.scale.place(x)), AREA.y(self.y.scale.place(y)));
+        let pixel = |&(x, y): &(f64, f64)| {
+            (
+                AREA.x(self.x.scale.position(x)),
+                AREA.y(self.y.scale.position(y)),
+            )
+        };
         let points: Vec<(f64, f64)> = line.points.iter().map(pixel).collect();
         let Some((left, first)) = points.first() else {
             return String::new();

@@ -44,9 +44,9 @@ impl Axis<'_> {
     /// Draws the tick labels and the caption below an area.
     fn below(&self, area: Area) -> String {
         let ticks = self.scale.ticks().into_iter();
-        let labels = ticks.map(|(place, label)| {
+        let labels = ticks.map(|(position, label)| {
             text(
-                (area.x(place), area.bottom + 19.0),
+                (area.x(position), area.bottom + 19.0),
                 "middle",
                 "faint",
                 &label,
@@ -67,7 +67,7 @@ impl Axis<'_> {
             .scale
             .ticks()
             .into_iter()
-            .map(|(place, _)| area.x(place));
+            .map(|(position, _)| area.x(position));
         xs.map(|x| segment((x, area.top), (x, area.bottom), "grid"))
             .collect()
     }
@@ -83,12 +83,12 @@ struct Area {
 }
 
 impl Area {
-    fn x(self, place: f64) -> f64 {
-        self.left + place * (self.right - self.left)
+    fn x(self, position: f64) -> f64 {
+        self.left + position * (self.right - self.left)
     }
 
-    fn y(self, place: f64) -> f64 {
-        self.bottom - place * (self.bottom - self.top)
+    fn y(self, position: f64) -> f64 {
+        self.bottom - position * (self.bottom - self.top)
     }
 }
 

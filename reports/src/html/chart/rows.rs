@@ -65,7 +65,9 @@ impl Rows<'_> {
 
     fn row(&self, area: Area, series: usize, row: &Row<'_>) -> String {
         let y = area.top + ROW * (series as f64 + 0.5);
-        let x = row.value.map(|value| area.x(self.axis.scale.place(value)));
+        let x = row
+            .value
+            .map(|value| area.x(self.axis.scale.position(value)));
         let shape = match (x, self.axis.scale) {
             (None, _) => String::new(),
             (Some(x), Scale::Log { .. }) => {

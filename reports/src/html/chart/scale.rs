@@ -20,13 +20,13 @@ impl Scale {
 
     /// Returns a linear scale from zero that covers the values in at most five round steps.
     pub fn linear(values: impl Iterator<Item = f64>) -> Scale {
-        let most = values.fold(1.0, f64::max);
-        let decade = 10f64.powf((most / 5.0).log10().floor());
+        let max = values.fold(1.0, f64::max);
+        let decade = 10f64.powf((max / 5.0).log10().floor());
         let mut round = [1.0, 2.0, 5.0].into_iter().map(|factor| factor * decade);
         let step = round
-            .find(|step| step * 5.0 >= most)
+            .find(|step| step * 5.0 >= max)
             .unwrap_or(10.0 * decade);
-        let steps = (most / step).ceil() as u32;
+        let steps = (max / step).ceil() as u32;
         Scale::Linear { step, steps }
     }
 
@@ -46,12 +46,12 @@ impl Scale {
     }
 
     /// Returns the position of a value, from 0 to 1. Values outside the scale are clamped.
-    pub fn place(self, value: f64) -> f64 {
-        let place = match self {
+    pub fn position(self, value: f64) -> f64 {
+        let position = match self {
             Scale::Linear { step, steps } => value / (step * f64::from(steps)),
             Scale::Log { low, high } => (value.log10() - f64::from(low)) / f64::from(high - low),
         };
-        place.clamp(0.0, 1.0)
+        position.clamp(0.0, 1.0)
     }
 
     /// Returns the positions and labels of the ticks.
@@ -66,7 +66,7 @@ impl Scale {
         };
         values
             .into_iter()
-            .map(|v| (self.place(v), label(v)))
+            .map(|v| (self.position(v), label(v)))
             .collect()
     }
 }
@@ -84,7 +84,7 @@ mod tests {
         let scale = Scale::log([20.0, 0.0, 100_000.0].into_iter());
         assert_eq!(labels(scale), ["10", "100", "1,000", "10,000", "100,000"]);
         assert_eq!(
-            [0.0, 100.0, 1e3, 1e5].map(|v| scale.place(v)),
+            [0.0, 100.0, 1e3, 1e5].map(|v| scale.position(v)),
             [0.0, 0.25, 0.5, 1.0]
         );
         assert_eq!(
@@ -98,7 +98,7 @@ mod tests {
     fn a_linear_scale_starts_at_zero_and_covers_its_values() {
         let scale = Scale::linear([3.0, 7.3].into_iter());
         assert_eq!(labels(scale), ["0", "2", "4", "6", "8"]);
-        assert_eq!(scale.place(2.0), 0.25);
+        assert_eq!(scale.position(2.0), 0.25);
         let empty = Scale::linear([0.0].into_iter());
         assert_eq!(labels(empty), ["0", "0.2", "0.4", "0.6", "0.8", "1"]);
     }

@@ -9,19 +9,19 @@ use holdfast_record::comparison::{Comparison, Way};
 pub fn messages(comparison: &Comparison) -> Picture {
     let lines = lines(comparison, messages_by_copies);
     let points = || lines.iter().flat_map(|line| &line.points);
-    let wanted = f64::from(comparison.wanted);
+    let target = f64::from(comparison.wanted);
     let chart = Lines {
         title: "The cost of a search, from rare words to common ones",
         subtitle: &subtitle(comparison),
         x: Axis {
-            scale: Scale::log(points().map(|point| point.0).chain([wanted])),
+            scale: Scale::log(points().map(|point| point.0).chain([target])),
             label: "copies that match the question",
         },
         y: Axis {
             scale: Scale::log(points().map(|point| point.1)),
             label: "mean messages per question",
         },
-        divide: Some((wanted, ["rare", "common"])),
+        divide: Some((target, ["rare", "common"])),
         stroke: Stroke::Straight,
         lines: &lines,
     };
@@ -56,10 +56,10 @@ pub fn waiting(comparison: &Comparison) -> Picture {
 /// Draws one measure for rare and for common words, on one axis.
 pub fn measure(comparison: &Comparison, measure: Measure) -> Picture {
     let groups = [Words::Rare, Words::Common].map(|words| {
-        let rows = comparison.ways.iter().map(|way| {
-            let figures = words.figures(comparison, way);
+        let rows = comparison.ways.iter().map(|strategy| {
+            let figures = words.figures(comparison, strategy);
             Row {
-                name: &way.name,
+                name: &strategy.name,
                 value: measure.value(&figures),
                 text: measure.text(&figures),
             }
@@ -111,15 +111,15 @@ pub fn measure(comparison: &Comparison, measure: Measure) -> Picture {
 
 /// Draws the maintenance traffic of each strategy.
 pub fn maintenance(comparison: &Comparison) -> Picture {
-    let rows = comparison.ways.iter().map(|way| Row {
-        name: &way.name,
-        value: Some(way.upkeep),
-        text: count(way.upkeep),
+    let rows = comparison.ways.iter().map(|strategy| Row {
+        name: &strategy.name,
+        value: Some(strategy.upkeep),
+        text: count(strategy.upkeep),
     });
     let chart = Rows {
         title: "Maintenance",
         axis: Axis {
-            scale: Scale::linear(comparison.ways.iter().map(|way| way.upkeep)),
+            scale: Scale::linear(comparison.ways.iter().map(|strategy| strategy.upkeep)),
             label: "messages per node and hour",
         },
         groups: &[Group {
@@ -135,9 +135,9 @@ fn lines(
     points: impl Fn(&Comparison, &Way) -> Vec<(f64, f64)>,
 ) -> Vec<Line<'_>> {
     let ways = comparison.ways.iter();
-    ways.map(|way| Line {
-        name: &way.name,
-        points: points(comparison, way),
+    ways.map(|strategy| Line {
+        name: &strategy.name,
+        points: points(comparison, strategy),
     })
     .collect()
 }

@@ -82,15 +82,15 @@ impl Library for Yrs {
 struct Loro {
     document: LoroDoc,
     text: LoroText,
-    told: Arc<Mutex<Vec<u8>>>,
+    updates: Arc<Mutex<Vec<u8>>>,
     _subscription: Subscription,
 }
 
 impl Loro {
     fn of(author: u64, document: LoroDoc) -> Result<Loro> {
         document.set_peer_id(author)?;
-        let told = Arc::new(Mutex::new(Vec::new()));
-        let own = told.clone();
+        let updates = Arc::new(Mutex::new(Vec::new()));
+        let own = updates.clone();
         let subscription = document.subscribe_local_update(Box::new(move |update| {
             own.lock().expect("no panic under this lock").extend(update);
             true
@@ -98,7 +98,7 @@ impl Loro {
         Ok(Loro {
             text: document.get_text("text"),
             document,
-            told,
+            updates: updates,
             _subscription: subscription,
         })
     }
@@ -119,8 +119,8 @@ impl Library for Loro {
             }
         }
         self.document.commit();
-        let mut told = self.told.lock().expect("no panic under this lock");
-        Ok(mem::take(&mut *told))
+        let mut updates = self.updates.lock().expect("no panic under this lock");
+        Ok(mem::take(&mut *updates))
     }
 
     fn apply(&mut self, update: &[u8]) -> Result<()> {

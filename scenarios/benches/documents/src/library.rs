@@ -5,7 +5,7 @@ use crate::{
     measure::{Result, cpu_seconds, on_cpu},
     trace::Trace,
 };
-use holdfast_crdt::{Document, Place, StateVector};
+use holdfast_crdt::{Document, StateVector, TypeRef};
 
 /// The CPU time spent repeatedly opening a document, in seconds.
 const LOADING: f64 = 0.1;
@@ -76,10 +76,10 @@ pub fn replay<L: Library>(trace: &Trace) -> Result<Taken> {
     let load = loop {
         let text = L::open(reader, &stored)?.text();
         loads += 1;
-        let took = cpu_seconds() - began;
+        let elapsed = cpu_seconds() - began;
         trace.check(&text)?;
-        if took > LOADING {
-            break took / f64::from(loads);
+        if elapsed > LOADING {
+            break elapsed / f64::from(loads);
         }
     };
     let (opened, read) = heap::grown(|| -> Result<L> {
@@ -104,7 +104,7 @@ pub fn replay<L: Library>(trace: &Trace) -> Result<Taken> {
 pub struct Ours {
     author: u64,
     document: Document,
-    place: Place,
+    type_ref: TypeRef,
 }
 
 impl Library for Ours {
@@ -112,15 +112,15 @@ impl Library for Ours {
         Ok(Ours {
             author,
             document: Document::default(),
-            place: Place::from("text"),
+            type_ref: TypeRef::from("text"),
         })
     }
 
     fn edit(&mut self, patches: &[(u32, u32, String)]) -> Result<Vec<u8>> {
         let mut edit = self.document.edit(self.author);
         for (at, deleted, inserted) in patches {
-            edit.delete(&self.place, *at, *deleted)?;
-            edit.write(&self.place, *at, inserted)?;
+            edit.delete(&self.type_ref, *at, *deleted)?;
+            edit.write(&self.type_ref, *at, inserted)?;
         }
         Ok(edit.finish().ok_or("the edit produced no update")?)
     }
@@ -140,6 +140,6 @@ impl Library for Ours {
     }
 
     fn text(&self) -> String {
-        self.document.text(&self.place)
+        self.document.text(&self.type_ref)
     }
 }

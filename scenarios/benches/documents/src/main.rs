@@ -79,8 +79,8 @@ fn rows() -> Result<Vec<BenchRow>> {
             let their = their.collect::<Result<Vec<Taken>>>()?;
             if round > 0 {
                 ours.push(our);
-                for (all, one) in theirs.iter_mut().zip(their) {
-                    all.push(one);
+                for (all, usage) in theirs.iter_mut().zip(their) {
+                    all.push(usage);
                 }
             }
         }
@@ -96,48 +96,48 @@ fn rows() -> Result<Vec<BenchRow>> {
 }
 
 fn columns(trace: &Trace) -> [Column; 6] {
-    let each = 1e6 / trace.edits.len() as f64;
+    let per_edit = 1e6 / trace.edits.len() as f64;
     [
         Column {
             name: "local edit",
             unit: "µs",
-            scale: each,
-            of: |taken| taken.local,
+            scale: per_edit,
+            of: |usage| usage.local,
             note: "CPU time; each edit produces one update for the other replicas",
         },
         Column {
             name: "remote edit",
             unit: "µs",
-            scale: each,
-            of: |taken| taken.remote,
+            scale: per_edit,
+            of: |usage| usage.remote,
             note: "updates applied one at a time",
         },
         Column {
             name: "opening",
             unit: "ms",
             scale: 1e3,
-            of: |taken| taken.load,
+            of: |usage| usage.load,
             note: "time to load the stored document and read its text",
         },
         Column {
             name: "memory",
             unit: "kB",
             scale: 1e-3,
-            of: |taken| taken.read,
+            of: |usage| usage.read,
             note: "heap size of the document after opening and reading it",
         },
         Column {
             name: "memory after an edit",
             unit: "kB",
             scale: 1e-3,
-            of: |taken| taken.edited,
+            of: |usage| usage.edited,
             note: "",
         },
         Column {
             name: "stored",
             unit: "kB",
             scale: 1e-3,
-            of: |taken| taken.stored,
+            of: |usage| usage.stored,
             note: "loro and diamond-types store the full history so that any later edit can be merged",
         },
     ]
@@ -154,12 +154,12 @@ fn compare(
     if baselines.is_empty() {
         return vec![alone(&name, ours, column.unit, column.note)];
     }
-    baselines.sort_by(|one, other| one.1.total_cmp(&other.1));
+    baselines.sort_by(|left, other| left.1.total_cmp(&other.1));
     let rows = baselines
         .iter()
         .enumerate()
-        .map(|(place, (baseline, value))| {
-            let (baseline, note) = match place {
+        .map(|(index, (baseline, value))| {
+            let (baseline, note) = match index {
                 0 => (format!("{baseline} (best baseline)"), column.note),
                 _ => ((*baseline).to_owned(), ""),
             };

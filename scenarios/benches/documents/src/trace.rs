@@ -68,7 +68,7 @@ impl Trace {
 fn turns(authors: usize, edits: &[Edit]) -> Result<Vec<Turn>> {
     let mut turns: Vec<Turn> = Vec::new();
     // The edits of each author so far, and how many of them each other author has seen.
-    let mut made = vec![Vec::new(); authors];
+    let mut by_author = vec![Vec::new(); authors];
     let mut seen = vec![vec![0; authors]; authors];
     // For each edit, the number of edits per author that it depends on, including itself.
     let mut below: Vec<Vec<usize>> = Vec::new();
@@ -87,7 +87,7 @@ fn turns(authors: usize, edits: &[Edit]) -> Result<Vec<Turn>> {
             )
             .into());
         }
-        let new = between(&made, has, &known);
+        let new = between(&by_author, has, &known);
         match turns.last_mut() {
             Some(turn) if turn.author == edit.agent && new.is_empty() => turn.edits.end += 1,
             _ => turns.push(Turn {
@@ -96,28 +96,28 @@ fn turns(authors: usize, edits: &[Edit]) -> Result<Vec<Turn>> {
                 edits: number..number + 1,
             }),
         }
-        made[edit.agent].push(number);
+        by_author[edit.agent].push(number);
         known[edit.agent] += 1;
         has.clone_from(&known);
         below.push(known);
     }
     // A final turn gives the first author the complete text.
-    let all: Vec<usize> = made.iter().map(Vec::len).collect();
+    let all: Vec<usize> = by_author.iter().map(Vec::len).collect();
     turns.push(Turn {
         author: 0,
-        seen: between(&made, &seen[0], &all),
+        seen: between(&by_author, &seen[0], &all),
         edits: edits.len()..edits.len(),
     });
     Ok(turns)
 }
 
 /// Returns the edits that are in `known` but not in `has` (both are edit counts per author), in causal order.
-fn between(made: &[Vec<usize>], has: &[usize], known: &[usize]) -> Vec<usize> {
+fn between(by_author: &[Vec<usize>], has: &[usize], known: &[usize]) -> Vec<usize> {
     let ranges = has.iter().zip(known).map(|(has, known)| *has..*known);
-    let lacking = made
+    let lacking = by_author
         .iter()
         .zip(ranges)
-        .flat_map(|(made, range)| &made[range]);
+        .flat_map(|(by_author, range)| &by_author[range]);
     let mut lacking: Vec<usize> = lacking.copied().collect();
     lacking.sort_unstable();
     lacking

@@ -71,7 +71,7 @@ async fn echo(mut stream: impl AsyncRead + AsyncWrite + Unpin) -> io::Result<()>
     }
 }
 
-async fn ask(mut stream: impl AsyncRead + AsyncWrite + Unpin) -> io::Result<()> {
+async fn send_requests(mut stream: impl AsyncRead + AsyncWrite + Unpin) -> io::Result<()> {
     for trip in 0..TRIPS {
         let (sent, mut back) = ([trip as u8; BYTES], [0; BYTES]);
         stream.write_all(&sent).await?;
@@ -99,7 +99,7 @@ fn in_full_lane() {
         let client = |number| {
             world.client(&format!("client-{number}"), |host| async move {
                 host.sleep(DELAY).await;
-                ask(host.network.connect(server()).await?).await
+                send_requests(host.network.connect(server()).await?).await
             })
         };
         for client in Vec::from_iter((0..CLIENTS).map(client)) {
@@ -124,7 +124,7 @@ fn in_madsim() {
     let client = |number| {
         node(number).spawn(async {
             madsim::time::sleep(10 * DELAY).await;
-            ask(TcpStream::connect(server()).await?).await
+            send_requests(TcpStream::connect(server()).await?).await
         })
     };
     let clients = Vec::from_iter((1..=CLIENTS).map(client));
@@ -150,7 +150,7 @@ fn in_turmoil() {
     });
     for number in 0..CLIENTS {
         sim.client(format!("client-{number}"), async {
-            Ok(ask(TcpStream::connect(("server", ANY.port())).await?).await?)
+            Ok(send_requests(TcpStream::connect(("server", ANY.port())).await?).await?)
         });
     }
     sim.run().expect("all clients are answered");

@@ -32,7 +32,7 @@ pub enum History {
     /// Each server's default: Holdfast compacts automatically, and etcd does not.
     Default,
     /// Gigabytes of old versions are retained until a client compacts them.
-    Kept,
+    Retained,
 }
 
 impl Server {
@@ -57,11 +57,11 @@ impl Server {
                 command.arg(format!("--listen=127.0.0.1:{client}"));
                 command.arg(format!("--peer-listen=127.0.0.1:{peer}"));
                 command.args(peers.map(|(port, id)| format!("--peer={id}=127.0.0.1:{port}")));
-                if history == History::Kept {
+                if history == History::Retained {
                     let bounds = ["history_versions", "history_bytes", "quota_bytes"];
                     command.args(bounds.map(|bound| format!("--set=kv.{bound}=0")));
                 }
-                command.args(settings.iter().map(|one| format!("--set={one}")));
+                command.args(settings.iter().map(|setting| format!("--set={setting}")));
             }
             Server::Etcd(_) => {
                 let url = |port: u16| format!("http://127.0.0.1:{port}");
@@ -73,7 +73,7 @@ impl Server {
                 command.args(["--listen-peer-urls", &url(peer)]);
                 command.args(["--initial-advertise-peer-urls", &url(peer)]);
                 command.arg("--log-level=error");
-                if history == History::Kept {
+                if history == History::Retained {
                     // etcd keeps the log since its last snapshot in memory.
                     command.args(["--quota-backend-bytes=17179869184", "--snapshot-count=5000"]);
                 }
@@ -91,7 +91,7 @@ pub struct Cluster {
     members: Vec<Child>,
     limits: Vec<Limit>,
     addresses: Vec<SocketAddr>,
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
 }
 
 impl Drop for Cluster {
@@ -115,16 +115,18 @@ impl Cluster {
             members: Vec::new(),
             limits: Vec::new(),
             addresses: clients.iter().map(address).collect(),
-            folder: tempfile::tempdir()?,
+            directory: tempfile::tempdir()?,
         };
-        let log = cluster.folder.path().join("log");
-        let told = fs::File::options().create(true).append(true).open(&log)?;
+        let log = cluster.directory.path().join("log");
+        let log_file = fs::File::options().create(true).append(true).open(&log)?;
         for (at, client) in clients.iter().enumerate() {
-            let given = server.command(at, *client, &peers, history);
+            let configured = server.command(at, *client, &peers, history);
             // The members run in the directory that holds their data.
-            let mut command = Command::new(fs::canonicalize(given.get_program())?);
-            command.args(given.get_args()).current_dir(&cluster.folder);
-            command.stdout(Stdio::null()).stderr(told.try_clone()?);
+            let mut command = Command::new(fs::canonicalize(configured.get_program())?);
+            command
+                .args(configured.get_args())
+                .current_dir(&cluster.directory);
+            command.stdout(Stdio::null()).stderr(log_file.try_clone()?);
             cluster.members.push(command.spawn()?);
             cluster.commands.push(command);
         }
@@ -178,7 +180,7 @@ impl Cluster {
     pub fn check_alive(&mut self) -> Result<()> {
         for member in &mut self.members {
             if let Some(status) = member.try_wait()? {
-                let log = fs::read_to_string(self.folder.path().join("log"))?;
+                let log = fs::read_to_string(self.directory.path().join("log"))?;
                 return Err(format!("a member exited: {status}\n{log}").into());
             }
         }
@@ -187,10 +189,10 @@ impl Cluster {
 
     /// Returns the mean size of the members' data directories, with the removed files that are not freed yet.
     pub async fn disk_megabytes(&self) -> Result<f64> {
-        let folder = self.folder.path().to_owned();
+        let directory = self.directory.path().to_owned();
         let members = Vec::from_iter(self.members.iter().map(Child::id));
         let measure =
-            move || bytes_in(&folder) + members.into_iter().map(removed_bytes).sum::<u64>();
+            move || bytes_in(&directory) + members.into_iter().map(removed_bytes).sum::<u64>();
         let bytes = tokio::task::spawn_blocking(measure).await?;
         Ok(bytes as f64 / 1e6 / MEMBERS as f64)
     }
@@ -225,20 +227,20 @@ impl Cluster {
 
     /// Returns the highest peak resident memory of any member, in megabytes.
     pub fn peak_megabytes(&self) -> Result<f64> {
-        let mut most = 0.0_f64;
+        let mut max = 0.0_f64;
         for member in &self.members {
             let status = fs::read_to_string(format!("/proc/{}/status", member.id()))?;
             let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
             let peak = peak.and_then(|text| text.split_whitespace().next());
-            most = most.max(peak.ok_or("a member exited")?.parse()?);
+            max = max.max(peak.ok_or("a member exited")?.parse()?);
         }
-        Ok(most * 1024.0 / 1e6)
+        Ok(max * 1024.0 / 1e6)
     }
 }
 
 /// Returns the total size of all files under a directory. Files deleted during the scan count as zero.
-fn bytes_in(folder: &Path) -> u64 {
-    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+fn bytes_in(directory: &Path) -> u64 {
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     let bytes = entries.map(|entry| match entry.metadata() {
         Ok(found) if found.is_dir() => bytes_in(&entry.path()),
         found => found.map_or(0, |found| found.len()),

@@ -3,7 +3,7 @@
 use crate::{
     Figure, Options,
     cluster::Cluster,
-    load::{self, CONNECTIONS, VALUE, ask},
+    load::{self, CONNECTIONS, VALUE, send},
     measure::{Result, percentile},
 };
 use bytes::Bytes;
@@ -30,7 +30,7 @@ const MAX_REJECTIONS: usize = 20;
 
 pub async fn write(channel: &Channel, request: TxnRequest) -> Result<()> {
     for _ in 0..MAX_REJECTIONS {
-        let Err(error) = ask(channel, Call::TXN, request.clone()).await else {
+        let Err(error) = send(channel, Call::TXN, request.clone()).await else {
             return Ok(());
         };
         let code = error.downcast_ref::<Status>().map(|status| status.code);
@@ -106,7 +106,7 @@ async fn compact(cluster: &Cluster, channel: &Channel, freed: Option<f64>) -> Re
         physical: true,
     };
     let (before, began) = (cluster.disk_megabytes().await?, Instant::now());
-    ask(channel, Call::COMPACT, request).await?;
+    send(channel, Call::COMPACT, request).await?;
     while let Some(freed) = freed
         && cluster.disk_megabytes().await? > before - 0.9 * freed
     {
@@ -126,9 +126,9 @@ pub async fn measure(cluster: &Cluster, time: Duration, freed: Option<f64>) -> R
     let idle = puts_while(&channels, || began.elapsed() < time).await?;
 
     let (before, began, is_done) = (cluster.cpu_seconds()?, Instant::now(), Cell::new(false));
-    let (mut took, mut busy) = (Ok(Duration::ZERO), Ok(Vec::new()));
+    let (mut elapsed, mut busy) = (Ok(Duration::ZERO), Ok(Vec::new()));
     let compaction = async {
-        took = compact(cluster, &channels[0], freed).await;
+        elapsed = compact(cluster, &channels[0], freed).await;
         is_done.set(true);
     };
     let goes_on = || !is_done.get() || began.elapsed() < SHORTEST;
@@ -136,7 +136,7 @@ pub async fn measure(cluster: &Cluster, time: Duration, freed: Option<f64>) -> R
         busy = puts_while(&channels, goes_on).await
     })
     .await;
-    let (took, busy, cpu) = (took?, busy?, cluster.cpu_seconds()? - before);
+    let (elapsed, busy, cpu) = (elapsed?, busy?, cluster.cpu_seconds()? - before);
     let (idle, longest) = (percentile(idle, 99), percentile(busy.clone(), 100));
     let busy = percentile(busy, 99);
     Ok(vec![
@@ -144,7 +144,7 @@ pub async fn measure(cluster: &Cluster, time: Duration, freed: Option<f64>) -> R
         ("put p99 without compaction", idle, "ms"),
         ("put p99 during compaction", busy, "ms"),
         ("slowest put during compaction", longest, "ms"),
-        ("compaction time", took.as_secs_f64(), "s"),
+        ("compaction time", elapsed.as_secs_f64(), "s"),
         ("total member CPU time", cpu, "s"),
     ])
 }

@@ -5,7 +5,7 @@ use crate::{
     Figure, Options,
     cluster::Cluster,
     compaction::{self, settle, write},
-    load::{self, CONNECTIONS, ask, milliseconds},
+    load::{self, CONNECTIONS, milliseconds, send},
     measure::{Result, percentile},
 };
 use bytes::Bytes;
@@ -87,7 +87,7 @@ async fn read(channel: &Channel, number: u64) -> Result<()> {
         key: key(number),
         ..RangeRequest::default()
     };
-    match &ask(channel, Call::RANGE, request).await?.kvs[..] {
+    match &send(channel, Call::RANGE, request).await?.kvs[..] {
         [pair] if pair.value == value(number) => Ok(()),
         other => Err(format!("unexpected result for key {number}: {other:?}").into()),
     }
@@ -118,7 +118,7 @@ async fn count(channel: &Channel, expected: u64) -> Result<()> {
         count_only: true,
         ..RangeRequest::default()
     };
-    match ask(channel, Call::RANGE, request).await?.count {
+    match send(channel, Call::RANGE, request).await?.count {
         count if count as u64 == expected => Ok(()),
         count => Err(format!("found {count} keys, expected {expected}").into()),
     }
@@ -129,8 +129,8 @@ async fn start_late(cluster: &mut Cluster) -> Result<f64> {
     let began = Instant::now();
     cluster.restart(LATE)?;
     loop {
-        let answered = async { read(&cluster.connect_to(LATE).await?, 0).await };
-        match answered.await {
+        let first_read = async { read(&cluster.connect_to(LATE).await?, 0).await };
+        match first_read.await {
             Ok(()) => return Ok(began.elapsed().as_secs_f64()),
             Err(error) if began.elapsed() > TIMEOUT => return Err(error),
             Err(_) => cluster.check_alive()?,
@@ -146,7 +146,7 @@ async fn delete(channel: &Channel, keys: u64) -> Result<()> {
             range_end: key(keys.min(first + DELETED_AT_ONCE)),
             prev_kv: false,
         };
-        ask(channel, Call::DELETE_RANGE, request).await?;
+        send(channel, Call::DELETE_RANGE, request).await?;
     }
     Ok(())
 }
@@ -216,8 +216,8 @@ pub async fn round(
 
     // The deleted keys are scattered over all files, so every file is rewritten.
     let deleted = keys * 3 / 5;
-    let took = timed(delete(&channels[0], deleted)).await?;
-    note("time to delete 60% of the keys", took, "s");
+    let elapsed = timed(delete(&channels[0], deleted)).await?;
+    note("time to delete 60% of the keys", elapsed, "s");
     let freed = (deleted * PAIR_BYTES) as f64 / 1e6;
     figures.extend(compaction::measure(cluster, time, Some(freed)).await?);
     let channels = cluster.connect(CONNECTIONS).await?;

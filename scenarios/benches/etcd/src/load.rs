@@ -19,13 +19,13 @@ const READERS: usize = 64;
 /// A prime stride that visits all keys in a scattered order.
 const STRIDE: usize = 7919;
 
-pub async fn ask<Q: Message, A: Message + Default>(
+pub async fn send<Q: Message, A: Message + Default>(
     channel: &Channel,
     call: Call<Q, A>,
     request: Q,
 ) -> Result<A> {
-    let answer = channel.call(call.method.path(), &request.encode_to_vec());
-    Ok(A::decode(answer.await?)?)
+    let response = channel.call(call.method.path(), &request.encode_to_vec());
+    Ok(A::decode(response.await?)?)
 }
 
 pub fn put_request(key: Bytes, value: Bytes) -> PutRequest {
@@ -37,7 +37,7 @@ pub fn put_request(key: Bytes, value: Bytes) -> PutRequest {
 }
 
 pub async fn put(channel: &Channel, key: Bytes, value: Bytes) -> Result<PutResponse> {
-    ask(channel, Call::PUT, put_request(key, value)).await
+    send(channel, Call::PUT, put_request(key, value)).await
 }
 
 pub fn key(number: usize) -> Bytes {
@@ -58,7 +58,7 @@ pub async fn fill(cluster: &Cluster) -> Result<()> {
             success,
             ..TxnRequest::default()
         };
-        ask(channel, Call::TXN, request).await?;
+        send(channel, Call::TXN, request).await?;
     }
     Ok(())
 }
@@ -98,8 +98,8 @@ async fn saturate(
             let (mut waits, mut sent) = (Vec::new(), Instant::now());
             while sent - began < time {
                 let request = &requests[(client + waits.len() * clients) % requests.len()];
-                let answer = channel.call(method.path(), request).await?;
-                if method == Method::Range && answer.len() < VALUE.len() {
+                let response = channel.call(method.path(), request).await?;
+                if method == Method::Range && response.len() < VALUE.len() {
                     return Err("a read did not find its key".into());
                 }
                 let now = Instant::now();

@@ -155,14 +155,14 @@ async fn rounds(
 ) -> Result<Vec<Vec<Vec<Figure>>>> {
     let time = Duration::from_secs(options.seconds);
     if measure == Measure::Large {
-        let mut cluster = Cluster::start(host, &servers[0], History::Kept).await?;
+        let mut cluster = Cluster::start(host, &servers[0], History::Retained).await?;
         return Ok(vec![vec![large::round(&mut cluster, time, options).await?]]);
     }
     let mut figures = vec![Vec::new(); servers.len()];
     if measure == Measure::Compaction {
         for _ in 0..COMPACTION_ROUNDS.min(options.rounds.into()) {
             for (server, figures) in servers.iter().zip(&mut figures) {
-                let cluster = Cluster::start(host, server, History::Kept).await?;
+                let cluster = Cluster::start(host, server, History::Retained).await?;
                 figures.push(compaction::round(&cluster, time, options).await?);
             }
         }

@@ -104,12 +104,12 @@ pub async fn round(cluster: &Cluster, time: Duration, round: u16) -> Result<Vec<
     let all = tokio::time::timeout(TIMEOUT, tasks.join_all()).await;
     let all = all.map_err(|_| "timed out waiting for events")?;
     let delays = all.into_iter().collect::<Result<Vec<_>>>()?.concat();
-    let each = (cluster.cpu_seconds()? - before) * 1e6 / delays.len() as f64;
+    let cpu_per_event = (cluster.cpu_seconds()? - before) * 1e6 / delays.len() as f64;
     Ok(vec![
         ("peak memory per member", cluster.peak_megabytes()?, "MB"),
         ("delay, p50", percentile(delays.clone(), 50), "ms"),
         ("delay, p99", percentile(delays, 99), "ms"),
         ("put p99", percentile(waits, 99), "ms"),
-        ("member CPU time per delivery", each, "µs"),
+        ("member CPU time per delivery", cpu_per_event, "µs"),
     ])
 }

@@ -15,7 +15,7 @@ use holdfast_fulltext::reading;
 use holdfast_host::{Disk, tokio_host};
 use holdfast_record::worker::BenchRow;
 use measure::{Result, beside, median, on_cpu};
-use sides::{Bare, Ours, Wanted};
+use sides::{Bare, Ours, SearchMode};
 
 /// The number of rounds per system. The systems alternate.
 const ROUNDS: usize = 5;
@@ -40,12 +40,12 @@ fn main() -> Result<()> {
                 .map(str::to_owned),
         );
     }
-    let (folder, runtime, all) = (
+    let (directory, runtime, all) = (
         tempfile::tempdir()?,
         tokio::runtime::Runtime::new()?,
         entries.clone(),
     );
-    let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
+    let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
     let mut rows = runtime.block_on(host.blocking(move |disk| compare(disk, &all)))?;
     rows.extend(million::rows(&entries)?);
     println!("{}", serde_json::to_string(&rows)?);
@@ -149,51 +149,51 @@ fn compare(disk: &mut dyn Disk, entries: &[String]) -> Result<Vec<BenchRow>> {
         .flat_map(|kind| queries(entries, kind))
         .collect();
     for kind in KINDS {
-        rows.push(ask(
+        rows.push(measure_queries(
             disk,
             &format!("top 10, {}", kind.0),
             (&ours, &bare),
             &queries(entries, kind),
-            Wanted::Best,
+            SearchMode::Best,
         )?);
     }
-    rows.push(ask(
+    rows.push(measure_queries(
         disk,
         "top 10, all query types",
         (&ours, &bare),
         &all,
-        Wanted::Best,
+        SearchMode::Best,
     )?);
-    rows.push(ask(
+    rows.push(measure_queries(
         disk,
         "top 10 and count, all query types",
         (&ours, &bare),
         &all,
-        Wanted::Counted,
+        SearchMode::Counted,
     )?);
     let tenth: Vec<_> = documents.into_iter().step_by(10).collect();
     ours.write(disk, &tenth).and(bare.write(&tenth))?;
-    rows.push(ask(
+    rows.push(measure_queries(
         disk,
         "top 10, all query types, 10% replaced",
         (&ours, &bare),
         &all,
-        Wanted::Best,
+        SearchMode::Best,
     )?);
     rows[1].note = "measured from query text to hit locations; each system uses its own parser; caches are warm".into();
     Ok(rows)
 }
 
-fn ask(
+fn measure_queries(
     disk: &mut dyn Disk,
     name: &str,
     (ours, bare): (&Ours, &Bare),
     queries: &[String],
-    wanted: Wanted,
+    mode: SearchMode,
 ) -> Result<BenchRow> {
-    let ask_ours = || {
+    let search_ours = || {
         reading(disk, || {
-            queries.iter().map(|query| ours.ask(query, wanted)).sum()
+            queries.iter().map(|query| ours.search(query, mode)).sum()
         })
     };
 
@@ -201,7 +201,7 @@ fn ask(
         name,
         (queries.len() as f64, "queries/CPU s"),
         "",
-        ask_ours,
-        || queries.iter().map(|query| bare.ask(query, wanted)).sum(),
+        search_ours,
+        || queries.iter().map(|query| bare.search(query, mode)).sum(),
     )
 }

@@ -20,14 +20,14 @@ pub fn rows(entries: &[String]) -> Result<Vec<BenchRow>> {
     let Some(node) = Engine::start("search-million") else {
         return Ok(Vec::new());
     };
-    let file = node.folder().join("million.jsonl");
+    let file = node.data_dir().join("million.jsonl");
     let mut lines = BufWriter::new(fs::File::create(&file)?);
     for id in 0..DOCUMENTS {
         let entry = |turn: usize| {
             entries[(id * 9 + turn).wrapping_mul(0x9e37_79b9_7f4a_7c15) % entries.len()].as_str()
         };
         let (word, text) = (
-            |place| entry(0).split(' ').nth(place),
+            |index| entry(0).split(' ').nth(index),
             (1..9).map(entry).map(gloss).collect::<Vec<_>>().join(". "),
         );
         writeln!(
@@ -47,16 +47,16 @@ pub fn rows(entries: &[String]) -> Result<Vec<BenchRow>> {
             "--json",
         ])
         .parse()?;
-    let (seconds, asked) = (
+    let (seconds, sample) = (
         began.elapsed().as_secs_f64(),
         KINDS
             .into_iter()
             .flat_map(|kind| queries(entries, kind))
             .step_by(8),
     );
-    let count = asked
+    let count = sample
         .map(|query| node.out(&["search", "query", "words", &query, "--facets", "kind"]))
-        .filter(|told| !told.starts_with('0'))
+        .filter(|output| !output.starts_with('0'))
         .count();
     let status = fs::read_to_string(format!("/proc/{}/status", node.process()))?;
     let kilobytes: f64 = status

@@ -16,7 +16,7 @@ use tantivy::{
 const INDEX: &str = "words";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Wanted {
+pub enum SearchMode {
     /// The top ten hits.
     Best,
     /// The top ten hits and the total number of matches.
@@ -29,8 +29,8 @@ pub struct Ours {
 }
 
 impl Ours {
-    pub fn new(disk: &mut dyn Disk, folder: &str) -> Result<Ours> {
-        let mut store = Store::open(disk, StoreOptions::new(folder.into(), 1))?;
+    pub fn new(disk: &mut dyn Disk, directory: &str) -> Result<Ours> {
+        let mut store = Store::open(disk, StoreOptions::new(directory.into(), 1))?;
         store.apply(
             disk,
             1,
@@ -71,11 +71,11 @@ impl Ours {
     }
 
     /// Returns the number of hits or of matches.
-    pub fn ask(&self, text: &str, wanted: Wanted) -> Result<u64> {
+    pub fn search(&self, text: &str, mode: SearchMode) -> Result<u64> {
         let query = Asking::new(&self.views[0].definition, 0)
             .parse(Syntax::Classic, text)?
             .query;
-        let counted = if wanted == Wanted::Counted {
+        let counted = if mode == SearchMode::Counted {
             u64::MAX
         } else {
             0
@@ -128,14 +128,14 @@ impl Bare {
         Ok(self.searcher.num_docs())
     }
 
-    pub fn ask(&self, text: &str, wanted: Wanted) -> Result<u64> {
+    pub fn search(&self, text: &str, mode: SearchMode) -> Result<u64> {
         let (query, best) = (
             self.parser.parse_query(text)?,
             TopDocs::with_limit(10).order_by_score(),
         );
-        Ok(match wanted {
-            Wanted::Best => self.searcher.search(&query, &best)?.len(),
-            Wanted::Counted => self.searcher.search(&query, &(best, Count))?.1,
+        Ok(match mode {
+            SearchMode::Best => self.searcher.search(&query, &best)?.len(),
+            SearchMode::Counted => self.searcher.search(&query, &(best, Count))?.1,
         } as u64)
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::{
     engine::Engine,
-    measure::{Result, alone, median, percentile},
+    measure::{Result, median, percentile, plain_row},
 };
 use holdfast_record::worker::BenchRow;
 use serde_json::json;
@@ -24,30 +24,30 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs the benchmark. The listeners run in this process and the node in a separate one.
 pub fn rows() -> Result<Vec<BenchRow>> {
-    let folder = tempfile::tempdir()?;
+    let directory = tempfile::tempdir()?;
     let [connections, watches] =
         ["connections", "watches"].map(|limit| format!("limits.{limit}={}", 2 * LISTENERS));
     let more = ["--set", &connections, "--set", &watches];
-    let engine = Engine::start(&folder.path().join("data"), &more)?;
+    let engine = Engine::start(&directory.path().join("data"), &more)?;
     let runtime = Builder::new_current_thread().enable_all().build()?;
-    let heard = runtime.block_on(measure(engine.address))?;
+    let delays = runtime.block_on(measure(engine.address))?;
     let note = format!(
         "{LISTENERS} connections to one node, {SWITCHES} flag changes, measured from the start of the request; target: 100 ms (p99)"
     );
     Ok(vec![
-        alone(
+        plain_row(
             "flag change notification latency, median",
-            median(heard.clone()),
+            median(delays.clone()),
             "ms",
             &note,
         ),
-        alone(
+        plain_row(
             "flag change notification latency, p99",
-            percentile(heard, 99),
+            percentile(delays, 99),
             "ms",
             "",
         ),
-        alone("node memory", engine.peak()? / 1e6, "MB peak", ""),
+        plain_row("node memory", engine.peak()? / 1e6, "MB peak", ""),
     ])
 }
 
@@ -59,9 +59,9 @@ async fn send(address: SocketAddr, method: &str, path: &str, body: &str) -> Resu
          content-length: {length}\r\n\r\n{body}"
     );
     stream.write_all(request.as_bytes()).await?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await?;
-    Ok(answer)
+    let mut response = String::new();
+    stream.read_to_string(&mut response).await?;
+    Ok(response)
 }
 
 /// Returns the notification latency for each listener and flag change, in milliseconds.
@@ -73,14 +73,14 @@ async fn measure(address: SocketAddr) -> Result<Vec<f64>> {
     loop {
         let applied = send(address, "PUT", "/v1/flags/definition", &definition).await;
         match applied {
-            Ok(answer) if answer.starts_with("HTTP/1.1 200") => break,
+            Ok(response) if response.starts_with("HTTP/1.1 200") => break,
             _ if began.elapsed() > TIMEOUT => {
                 return Err("timed out waiting for the node to serve requests".into());
             }
             _ => sleep(Duration::from_millis(100)).await,
         }
     }
-    let (news, mut heard) = mpsc::unbounded_channel();
+    let (sender, mut receiver) = mpsc::unbounded_channel();
     for _ in 0..LISTENERS {
         let mut stream = TcpStream::connect(address).await?;
         let request =
@@ -91,12 +91,12 @@ async fn measure(address: SocketAddr) -> Result<Vec<f64>> {
         if !bytes[..count].starts_with(b"HTTP/1.1 200") {
             return Err(String::from_utf8_lossy(&bytes[..count]).into_owned().into());
         }
-        let news = news.clone();
+        let sender = sender.clone();
         tokio::spawn(async move {
             while let Ok(count @ 1..) = stream.read(&mut bytes).await {
                 // Other messages are keep-alives.
                 if bytes[..count].windows(7).any(|part| part == b"refetch") {
-                    let _ = news.send(Instant::now());
+                    let _ = sender.send(Instant::now());
                 }
             }
         });
@@ -107,12 +107,15 @@ async fn measure(address: SocketAddr) -> Result<Vec<f64>> {
         let verb = if switch % 2 == 0 { "off" } else { "on" };
         let sent = Instant::now();
         let path = format!("/v1/flags/{verb}/banner");
-        let answer = tokio::spawn(async move { send(address, "POST", &path, "{}").await.is_ok() });
+        let response =
+            tokio::spawn(async move { send(address, "POST", &path, "{}").await.is_ok() });
         for _ in 0..LISTENERS {
-            let at = timeout(TIMEOUT, heard.recv()).await?.ok_or("a listener")?;
+            let at = timeout(TIMEOUT, receiver.recv())
+                .await?
+                .ok_or("a listener")?;
             waits.push((at - sent).as_secs_f64() * 1e3);
         }
-        if !answer.await? {
+        if !response.await? {
             return Err("a flag change request failed".into());
         }
     }

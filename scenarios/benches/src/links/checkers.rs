@@ -35,7 +35,7 @@ pub struct Task<'a> {
     /// A certificate to trust, in PEM.
     pub authority: &'a Path,
     /// The directory for output files.
-    pub folder: &'a Path,
+    pub directory: &'a Path,
 }
 
 /// The result of a run.
@@ -107,8 +107,8 @@ impl Checker {
 
     /// Runs the checker.
     pub fn run(self, program: &Path, task: &Task<'_>) -> Result<Done> {
-        let output = task.folder.join(format!("{}.out", self.name()));
-        let errors = task.folder.join(format!("{}.err", self.name()));
+        let output = task.directory.join(format!("{}.out", self.name()));
+        let errors = task.directory.join(format!("{}.err", self.name()));
         let _ = std::fs::remove_file(&output);
         let mut command = Command::new(program);
         command
@@ -133,7 +133,7 @@ impl Checker {
                 command.arg("--files-from").arg(task.pages);
             }
             Checker::Linkchecker => {
-                let config = task.folder.join("linkcheckerrc");
+                let config = task.directory.join("linkcheckerrc");
                 let authority = task.authority.display();
                 let text = format!(
                     "[checking]\nmaxrequestspersecond=100000\nthreads=10\ntimeout=5\nsslverify={authority}\n\

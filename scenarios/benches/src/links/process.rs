@@ -8,7 +8,7 @@ use std::{
 };
 
 /// The interval at which a process is polled.
-const LOOK: Duration = Duration::from_millis(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// The unit of CPU time in `/proc`: hundredths of a second (`USER_HZ`, the same on every Linux that Rust runs on).
 const TICKS_PER_SECOND: f64 = 100.0;
 
@@ -37,11 +37,11 @@ pub fn run(command: &mut Command, timeout: Duration) -> Result<Usage> {
 }
 
 fn watch(child: &Child, began: Instant, timeout: Duration) -> Result<Usage> {
-    let folder = format!("/proc/{}", child.id());
+    let directory = format!("/proc/{}", child.id());
     let mut usage = Usage::default();
     loop {
         // An exited process keeps its CPU times until it is reaped.
-        let stat = std::fs::read_to_string(format!("{folder}/stat"))?;
+        let stat = std::fs::read_to_string(format!("{directory}/stat"))?;
         let (_, fields) = stat
             .rsplit_once(") ")
             .ok_or("process name not found in /proc/PID/stat")?;
@@ -58,13 +58,13 @@ fn watch(child: &Child, began: Instant, timeout: Duration) -> Result<Usage> {
         if began.elapsed() > timeout {
             return Err(format!("the process did not end within {timeout:?}").into());
         }
-        let status = std::fs::read_to_string(format!("{folder}/status"))?;
+        let status = std::fs::read_to_string(format!("{directory}/status"))?;
         let mut lines = status.lines();
         let peak = lines.find_map(|line| line.strip_prefix("VmHWM:"));
         if let Some(kib) = peak.and_then(|text| text.split_whitespace().next()) {
             usage.peak_bytes = usage.peak_bytes.max(kib.parse::<u64>()? as f64 * 1024.0);
         }
-        sleep(LOOK);
+        sleep(POLL_INTERVAL);
     }
 }
 

@@ -150,7 +150,7 @@ pub(super) struct Node {
     /// In order of arrival.
     pub journal: Vec<Pending>,
     /// Each write of an actor up to this one is in the journal or committed.
-    held: Clock<u64>,
+    stored: Clock<u64>,
     last_position: u64,
     /// The journal as of the last sync.
     disk: Vec<Entry>,
@@ -176,16 +176,16 @@ impl Node {
 
     /// Accepts a write. Returns its dot.
     pub fn append(&mut self, key: String, payload: Vec<u8>) -> (u64, u64) {
-        let sequence = self.held.get(&self.actor) + 1;
+        let sequence = self.stored.get(&self.actor) + 1;
         self.receive(Entry::new(self.actor, sequence, key, payload.into()));
         (self.actor, sequence)
     }
 
     pub fn receive(&mut self, entry: Entry) {
-        if entry.sequence <= self.held.get(&entry.actor) {
+        if entry.sequence <= self.stored.get(&entry.actor) {
             return;
         }
-        self.held.raise(entry.actor, entry.sequence);
+        self.stored.raise(entry.actor, entry.sequence);
         self.last_position += 1;
         let previous = self.journal.iter().rfind(|pending| {
             (pending.entry.actor, pending.entry.sequence + 1) == (entry.actor, entry.sequence)
@@ -227,8 +227,9 @@ impl Node {
     /// Reads a key with its pending writes. Also returns whether a cached result was used.
     pub fn read(&mut self, key: &str) -> (KeyState, bool) {
         let pending = |after: u64| {
-            let is_wanted = |one: &&Pending| one.position > after && one.entry.key == key;
-            Vec::from_iter(self.journal.iter().filter(is_wanted).cloned())
+            let is_match =
+                |pending: &&Pending| pending.position > after && pending.entry.key == key;
+            Vec::from_iter(self.journal.iter().filter(is_match).cloned())
         };
         let resumed = self.cache.get(key).and_then(|cached| {
             let resumed = cached.resume(&self.tables, key, &pending(cached.position()));

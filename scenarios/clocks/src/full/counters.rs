@@ -114,10 +114,10 @@ impl Counters {
 
     async fn run(&self, world: &World, host: &Host) {
         let mut steps = world.steps(20..800);
-        while let Some(mut draws) = steps.next().await {
-            let node = draws.range(0, world.plan().nodes.into()) as u32;
+        while let Some(mut rng) = steps.next().await {
+            let node = rng.range(0, world.plan().nodes.into()) as u32;
             let counter = self.current();
-            match draws.range(0, 20) {
+            match rng.range(0, 20) {
                 0..8 => self.increment(world, host, (node, counter), Some(1)).await,
                 8..12 => self.increment(world, host, (node, counter), None).await,
                 12..14 => self.delete(world, host, (node, counter)).await,

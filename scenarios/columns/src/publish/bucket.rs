@@ -6,7 +6,7 @@ use holdfast_host::BoxFuture;
 use holdfast_node::http::{Handler, HttpLimits, ReplyBody, Server};
 use holdfast_objects::S3Section;
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
 };
 use http::{Request, Response, request::Parts};
@@ -40,7 +40,7 @@ pub(super) struct Object {
 }
 
 pub(super) struct State {
-    draws: Draws,
+    rng: SeededRng,
     /// The probability that a request fails before it is executed, and again after.
     failure_chance: f64,
     /// The error of the current outage, and its end.
@@ -83,7 +83,7 @@ impl Bucket {
     /// Serves until the simulation ends. Failures end with the plan's faults.
     pub fn start(world: &World, failure_chance: f64) -> Bucket {
         let state = State {
-            draws: Draws::new(world.plan().seed, Domain::Workload, FAILURES),
+            rng: SeededRng::new(world.plan().seed, Domain::Workload, FAILURES),
             failure_chance,
             outage: None,
             objects: BTreeMap::new(),
@@ -131,7 +131,7 @@ impl Bucket {
             0.0
         };
         // Timed outages rarely begin between a data file and its commit.
-        if is_write && head.uri.path().ends_with(".json") && state.draws.chance(2.0 * chance) {
+        if is_write && head.uri.path().ends_with(".json") && state.rng.chance(2.0 * chance) {
             return Err((403, "QuotaExceeded"));
         }
         if let Some((error, until)) = state.outage
@@ -140,7 +140,7 @@ impl Bucket {
         {
             return Err(error);
         }
-        if state.draws.chance(chance) {
+        if state.rng.chance(chance) {
             return Err(match head.method.as_str() {
                 "POST" if header(head, METADATA).is_none() => (200, "InternalError"),
                 _ if head.headers.contains_key("if-none-match") => {
@@ -151,7 +151,7 @@ impl Bucket {
         }
 
         let response = state.execute(head, body)?;
-        if state.draws.chance(chance) {
+        if state.rng.chance(chance) {
             return Err((500, "InternalError"));
         }
         Ok(response)

@@ -8,8 +8,8 @@ use crate::full::execute;
 use bucket::Bucket;
 use holdfast_columns::{api::ChangeReply, publish::Mutant};
 use holdfast_harness::{
-    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
-    person::Person, record::own_bug, zoo,
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, client::TestClient, cluster,
+    events::EventMenu, planted_bugs, record::own_bug,
 };
 use holdfast_node::config::EngineConfig;
 use holdfast_record::worker::ScenarioInfo;
@@ -95,7 +95,7 @@ async fn simulate(world: World, run: Run) -> u64 {
     let start = |number: usize| {
         let (outside, bucket) = (world.clone(), bucket.clone());
         world.client(&format!("writer-{}", number + 1), move |host| async move {
-            let mut client = Person::new(outside, host, number as u64);
+            let mut client = TestClient::new(outside, host, number as u64);
             let states = write(&mut client, &bucket, TABLES[number]).await;
             (states, client.requests)
         })
@@ -108,7 +108,7 @@ async fn simulate(world: World, run: Run) -> u64 {
     cluster::settle(&world).await;
     let outside = world.clone();
     let checker = world.client("checker", move |host| async move {
-        let client = Person::new(outside, host, TABLES.len() as u64);
+        let client = TestClient::new(outside, host, TABLES.len() as u64);
         for (table, (states, _)) in TABLES.iter().zip(&results) {
             if let Some(states) = states {
                 check(&client, &bucket, table, states).await;
@@ -120,35 +120,35 @@ async fn simulate(world: World, run: Run) -> u64 {
 }
 
 /// Inserts, updates and deletes batches, and disturbs the bucket. Returns all states of the table, with its archived rows.
-async fn write(client: &mut Person, bucket: &Bucket, table: &str) -> Option<Vec<Batches>> {
+async fn write(client: &mut TestClient, bucket: &Bucket, table: &str) -> Option<Vec<Batches>> {
     let create = format!("CREATE TABLE IF NOT EXISTS {table} (batch int, n int) ORDER BY n");
     execute::<serde_json::Value>(client, None, &create, None).await?;
     let (mut batches, mut states) = (Batches::new(), vec![Batches::new()]);
     let mut steps = client.world.steps(5..1_200);
-    while let Some(draws) = steps.next().await {
-        client.draws = draws;
-        if client.draws.chance(0.1) {
-            let error = *client.draws.pick(&[
+    while let Some(rng) = steps.next().await {
+        client.rng = rng;
+        if client.rng.chance(0.1) {
+            let error = *client.rng.pick(&[
                 (507, "QuotaExceeded"),
                 (507, "QuotaExceeded"),
                 (503, "ServiceUnavailable"),
             ]);
             bucket.start_outage(
                 error,
-                Duration::from_millis(client.draws.magnitude(100, 8_000)),
+                Duration::from_millis(client.rng.magnitude(100, 8_000)),
             );
         }
 
         let new = steps.number();
         let existing = Vec::from_iter(batches.keys().copied());
-        let old = (!existing.is_empty() && client.draws.chance(0.4))
-            .then(|| *client.draws.pick(&existing));
-        let is_deletion = old.is_some() && client.draws.chance(0.5);
+        let old =
+            (!existing.is_empty() && client.rng.chance(0.4)).then(|| *client.rng.pick(&existing));
+        let is_deletion = old.is_some() && client.rng.chance(0.5);
         let sql = match old {
             Some(old) if is_deletion => format!("DELETE FROM {table} WHERE batch = {old}"),
             Some(old) => format!("UPDATE {table} SET batch = {new} WHERE batch = {old}"),
             None => {
-                let rows = client.draws.magnitude(1, 1_500);
+                let rows = client.rng.magnitude(1, 1_500);
                 format!("INSERT INTO {table} SELECT {new}, g % 7 FROM generate_series(1, {rows}) g")
             }
         };
@@ -171,7 +171,12 @@ async fn write(client: &mut Person, bucket: &Bucket, table: &str) -> Option<Vec<
     Some(states)
 }
 
-async fn check(client: &Person, bucket: &Bucket, table: &str, states: &[Batches]) -> Option<()> {
+async fn check(
+    client: &TestClient,
+    bucket: &Bucket,
+    table: &str,
+    states: &[Batches],
+) -> Option<()> {
     let world = &client.world;
     let (deadline, last) = (world.now() + CATCH_UP, states.last()?);
     loop {

@@ -24,7 +24,11 @@ fn count(parquet: &[u8]) -> Batches {
 pub(super) fn versions(bucket: &State, table: &str) -> Result<Vec<Batches>, String> {
     let read = |name: &str| {
         let key = format!("tables/public/{table}/{name}");
-        bucket.objects.get(&key).map(|it| &it.bytes).ok_or(key)
+        bucket
+            .objects
+            .get(&key)
+            .map(|object| &object.bytes)
+            .ok_or(key)
     };
     let prefix = format!("tables/public/{table}/_delta_log/");
     let is_entry = |key: &&String| key.starts_with(&prefix) && key.ends_with(".json");

@@ -8,7 +8,7 @@ mod wire;
 
 use holdfast_harness::expect::{Checked, expect_equal, require};
 use holdfast_host::Host;
-use holdfast_sim::{draw::Draws, full::World, plan::FaultKind};
+use holdfast_sim::{draw::SeededRng, full::World, plan::FaultKind};
 use model::{Crawl, Delay, Queue, State};
 use std::{collections::BTreeMap, time::Duration};
 use wire::{Info, Message, integer, message, method, nested, string};
@@ -40,14 +40,14 @@ pub(super) async fn run(world: &World, host: &Host) -> Checked<Crawls> {
     let mut crawls = Crawls::default();
     let mut generations = [0; 2];
     let mut steps = world.steps(10..500);
-    while let Some(mut draws) = steps.next().await {
-        let slot = usize::from(draws.chance(0.25));
+    while let Some(mut rng) = steps.next().await {
+        let slot = usize::from(rng.chance(0.25));
         let name = format!("crawl-{slot}-{}", generations[slot]);
-        let node = draws.range(0, world.plan().nodes.into()) as u32;
+        let node = rng.range(0, world.plan().nodes.into()) as u32;
         let crawl = crawls.0.remove(&name).unwrap_or_default();
         let mut client = Client::new(world, host, node, &name, crawl);
 
-        client.step(&mut draws, steps.number().into()).await?;
+        client.step(&mut rng, steps.number().into()).await?;
         if client.is_abandoned {
             generations[slot] += 1;
         } else {
@@ -120,28 +120,28 @@ impl Client {
         self.crawl.entry(key.to_owned()).or_default()
     }
 
-    async fn step(&mut self, draws: &mut Draws, number: u64) -> Checked {
-        let key = *draws.pick(&KEYS);
+    async fn step(&mut self, rng: &mut SeededRng, number: u64) -> Checked {
+        let key = *rng.pick(&KEYS);
         let tag = format!("step {number}");
-        match draws.range(0, 24) {
-            0..4 => self.put_batch(draws, number).await,
+        match rng.range(0, 24) {
+            0..4 => self.put_batch(rng, number).await,
             4..9 => {
-                let state = *draws.pick(&[
+                let state = *rng.pick(&[
                     State::New(10 * number),
                     State::Done,
                     State::Done,
                     State::Due,
                     State::Later,
                 ]);
-                self.put(key, draws.range(0, 5), state, &tag).await
+                self.put(key, rng.range(0, 5), state, &tag).await
             }
-            9..14 => self.take(draws, key).await,
+            9..14 => self.take(rng, key).await,
             14..17 => {
-                self.configure(draws, key).await;
+                self.configure(rng, key).await;
                 Ok(())
             }
-            17 => self.remove(draws, key).await,
-            _ => self.read(draws, key).await,
+            17 => self.remove(rng, key).await,
+            _ => self.read(rng, key).await,
         }
     }
 
@@ -190,17 +190,17 @@ impl Client {
         )
     }
 
-    async fn put_batch(&mut self, draws: &mut Draws, number: u64) -> Checked {
+    async fn put_batch(&mut self, rng: &mut SeededRng, number: u64) -> Checked {
         let mut request = message().bytes(1, "batch");
         let mut expected = Vec::new();
-        for index in 0..draws.range(1, 7) {
-            let key = *draws.pick(&KEYS);
+        for index in 0..rng.range(1, 7) {
+            let key = *rng.pick(&KEYS);
             let mut info = self.info(
                 key,
-                draws.range(0, 8),
+                rng.range(0, 8),
                 &format!("step {number}, item {index}"),
             );
-            let is_too_long = draws.chance(0.05);
+            let is_too_long = rng.chance(0.05);
             if is_too_long {
                 info.url += &"x".repeat((8 << 10) + 1 - info.url.len());
             }
@@ -233,10 +233,10 @@ impl Client {
         )
     }
 
-    async fn take(&mut self, draws: &mut Draws, key: &str) -> Checked {
-        let key = if draws.chance(0.4) { key } else { "" };
-        let max_urls = draws.range(0, 4);
-        let max_queues = draws.range(0, 3);
+    async fn take(&mut self, rng: &mut SeededRng, key: &str) -> Checked {
+        let key = if rng.chance(0.4) { key } else { "" };
+        let max_urls = rng.range(0, 4);
+        let max_queues = rng.range(0, 3);
         let request = message()
             .integer(1, max_urls)
             .integer(2, max_queues)
@@ -251,12 +251,12 @@ impl Client {
         for info in replies.iter().map(|reply| Info::decode(reply)) {
             taken.entry(info.key.clone()).or_default().push(info);
         }
-        let wanted = self
+        let eligible = self
             .crawl
             .iter()
             .filter(|(own, _)| key.is_empty() || *own == key);
-        let ready =
-            wanted.filter(|(_, queue)| queue.yields(bound(max_urls)) > 0 && !queue.may_be_delayed);
+        let ready = eligible
+            .filter(|(_, queue)| queue.yields(bound(max_urls)) > 0 && !queue.may_be_delayed);
         let at_least = if self.has_one_clock() {
             ready.count().min(bound(max_queues))
         } else {
@@ -282,9 +282,9 @@ impl Client {
         Ok(())
     }
 
-    async fn configure(&mut self, draws: &mut Draws, key: &str) {
+    async fn configure(&mut self, rng: &mut SeededRng, key: &str) {
         let queue = self.queue(key);
-        let (method, value) = match draws.range(0, 8) {
+        let (method, value) = match rng.range(0, 8) {
             0..3 => {
                 queue.delay = Delay::Zero;
                 queue.is_delayed = false;
@@ -303,7 +303,7 @@ impl Client {
                 )
             }
             _ => {
-                queue.limit = draws.range(0, 4) as usize;
+                queue.limit = rng.range(0, 4) as usize;
                 (method!("SetCrawlLimit"), queue.limit as u64)
             }
         };
@@ -314,9 +314,9 @@ impl Client {
         self.change(method, request).await;
     }
 
-    async fn remove(&mut self, draws: &mut Draws, key: &str) -> Checked {
+    async fn remove(&mut self, rng: &mut SeededRng, key: &str) -> Checked {
         let of_queue = message().bytes(1, key).bytes(2, &self.name);
-        let (method, request, expected) = match draws.range(0, 6) {
+        let (method, request, expected) = match rng.range(0, 6) {
             0 => {
                 let removed = std::mem::take(&mut self.crawl).into_values();
                 (

@@ -6,7 +6,7 @@ use super::{
     wire::{Info, integer, message, method, nested, strings},
 };
 use holdfast_harness::expect::{Checked, expect_equal};
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 
 /// A listed URL, and whether it is completed.
 type Item = (Info, bool);
@@ -17,13 +17,13 @@ fn decode_item(message: &[u8]) -> Item {
 }
 
 impl Client {
-    pub(super) async fn read(&self, draws: &mut Draws, key: &str) -> Checked {
-        let any_key = if draws.chance(0.5) { key } else { "" };
-        match draws.range(0, 5) {
-            0 => self.list_urls(draws.range(0, 6), draws.range(0, 6)).await,
-            1 => self.list_queues(draws).await,
-            2 => self.status(key, draws.range(0, 5)).await,
-            3 => self.count(draws, any_key).await,
+    pub(super) async fn read(&self, rng: &mut SeededRng, key: &str) -> Checked {
+        let any_key = if rng.chance(0.5) { key } else { "" };
+        match rng.range(0, 5) {
+            0 => self.list_urls(rng.range(0, 6), rng.range(0, 6)).await,
+            1 => self.list_queues(rng).await,
+            2 => self.status(key, rng.range(0, 5)).await,
+            3 => self.count(rng, any_key).await,
             _ => self.stats(any_key).await,
         }
     }
@@ -74,10 +74,10 @@ impl Client {
         )
     }
 
-    async fn list_queues(&self, draws: &mut Draws) -> Checked {
-        let start = draws.range(0, 2);
-        let size = draws.range(1, 4);
-        let includes_inactive = draws.chance(0.5);
+    async fn list_queues(&self, rng: &mut SeededRng) -> Checked {
+        let start = rng.range(0, 2);
+        let size = rng.range(1, 4);
+        let includes_inactive = rng.chance(0.5);
         let request = message().integer(1, start).integer(2, size);
         let request = request
             .integer(3, includes_inactive.into())
@@ -136,9 +136,9 @@ impl Client {
         )
     }
 
-    async fn count(&self, draws: &mut Draws, key: &str) -> Checked {
-        let filter = *draws.pick(&["", "Page1", "page2", "PAGE", "b.test"]);
-        let ignores_case = draws.chance(0.5);
+    async fn count(&self, rng: &mut SeededRng, key: &str) -> Checked {
+        let filter = *rng.pick(&["", "Page1", "page2", "PAGE", "b.test"]);
+        let ignores_case = rng.chance(0.5);
         let request = message()
             .bytes(1, key)
             .bytes(2, &self.name)

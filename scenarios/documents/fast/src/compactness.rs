@@ -1,8 +1,8 @@
 //! Long texts in many pieces, which need every level of the indexes, and the space that edits leave behind.
 
 use crate::editor::{Checked, LOCAL_EFFECT, expect};
-use holdfast_crdt::{Document, Edit, EditError, Place, Shape, StateVector};
-use holdfast_sim::{check::Violation, draw::Draws};
+use holdfast_crdt::{Document, Edit, EditError, Shape, StateVector, TypeRef};
+use holdfast_sim::{check::Violation, draw::SeededRng};
 use serde_json::json;
 
 const PROPERTY: &str = "compactness";
@@ -25,39 +25,39 @@ fn edit(
 }
 
 /// Checks that a text which is typed and deleted one character at a time takes no more space than if done at once.
-fn check_long_text(draws: &mut Draws) -> Checked {
-    let length = *draws.pick(&[8, 100, 100, 100, 100, 100, 1_200, 3_000]);
-    let mut model = String::from_iter((0..length).map(|_| char::from(draws.range(97, 123) as u8)));
-    let (root, mut text) = (Place::from("array"), Place::from("unset"));
-    let mut whole = Document::default();
-    edit(&mut whole, |edit| {
+fn check_long_text(rng: &mut SeededRng) -> Checked {
+    let length = *rng.pick(&[8, 100, 100, 100, 100, 100, 1_200, 3_000]);
+    let mut model = String::from_iter((0..length).map(|_| char::from(rng.range(97, 123) as u8)));
+    let (root, mut text) = (TypeRef::from("array"), TypeRef::from("unset"));
+    let mut unsplit = Document::default();
+    edit(&mut unsplit, |edit| {
         edit.push_type(&root, 0, Shape::Text)
-            .map(|place| text = place)
+            .map(|type_ref| text = type_ref)
     })?;
-    let mut pieces = whole.clone();
-    edit(&mut whole, |edit| edit.write(&text, 0, &model))?;
-    edit(&mut pieces, |edit| {
+    let mut chunked = unsplit.clone();
+    edit(&mut unsplit, |edit| edit.write(&text, 0, &model))?;
+    edit(&mut chunked, |edit| {
         (0..length).try_for_each(|at| edit.write(&text, at as u32, &model[at..=at]))
     })?;
     expect(
         PROPERTY,
         "the size of a typed text",
-        &whole.size(),
-        &pieces.size(),
+        &unsplit.size(),
+        &chunked.size(),
     )?;
 
-    let deletes_parent = draws.chance(0.3);
+    let deletes_parent = rng.chance(0.3);
     for left in [length / 2, length / 4, usize::from(deletes_parent)] {
-        let update = edit(&mut pieces, |edit| {
+        let update = edit(&mut chunked, |edit| {
             (left..model.len()).try_for_each(|_| {
-                let at = draws.range(0, model.len() as u64) as usize;
+                let at = rng.range(0, model.len() as u64) as usize;
                 model.remove(at);
                 edit.delete(&text, at as u32, 1)
             })
         })?;
-        expect(LOCAL_EFFECT, "a long text", &model, &pieces.text(&text))?;
+        expect(LOCAL_EFFECT, "a long text", &model, &chunked.text(&text))?;
         if left == length / 2 {
-            let sorted = pieces.encode(&pieces.state_vector());
+            let sorted = chunked.encode(&chunked.state_vector());
             expect(
                 PROPERTY,
                 "the update of deletions in random order",
@@ -65,42 +65,42 @@ fn check_long_text(draws: &mut Draws) -> Checked {
                 &update,
             )?;
         }
-        if draws.chance(0.3) {
-            let encoded = std::mem::take(&mut pieces).encode(&StateVector::default());
+        if rng.chance(0.3) {
+            let encoded = std::mem::take(&mut chunked).encode(&StateVector::default());
             expect(
                 "refusal",
                 "the result of loading a long text",
                 &Ok(()),
-                &pieces.apply(&encoded),
+                &chunked.apply(&encoded),
             )?;
         }
     }
 
-    edit(&mut whole, |edit| edit.delete(&text, 0, length as u32))?;
-    for document in [&mut whole, &mut pieces] {
+    edit(&mut unsplit, |edit| edit.delete(&text, 0, length as u32))?;
+    for document in [&mut unsplit, &mut chunked] {
         edit(document, |edit| {
             edit.delete(&root, 0, deletes_parent.into())
         })?;
     }
-    let [whole, pieces] =
-        [whole, pieces].map(|document| (document.size(), document.encode(&StateVector::default())));
+    let [unsplit, chunked] = [unsplit, chunked]
+        .map(|document| (document.size(), document.encode(&StateVector::default())));
     expect(
         PROPERTY,
         "the size and encoding of a deleted text",
-        &whole,
-        &pieces,
+        &unsplit,
+        &chunked,
     )
 }
 
 /// Checks that a text has one marker wherever bold starts or ends, and no other.
-fn check_markers(draws: &mut Draws) -> Checked {
-    let (mut document, text) = (Document::default(), Place::from("text"));
+fn check_markers(rng: &mut SeededRng) -> Checked {
+    let (mut document, text) = (Document::default(), TypeRef::from("text"));
     let mut bold = Vec::new();
     for _ in 0..16 {
-        let is_bold = draws.chance(0.5);
+        let is_bold = rng.chance(0.5);
         let value = json!(is_bold.then_some(true));
-        let start = draws.range(0, bold.len() as u64 + 1) as usize;
-        let end = draws.range(start as u64, bold.len() as u64 + 1) as usize;
+        let start = rng.range(0, bold.len() as u64 + 1) as usize;
+        let end = rng.range(start as u64, bold.len() as u64 + 1) as usize;
         edit(&mut document, |edit| {
             if start < end {
                 bold[start..end].fill(is_bold);
@@ -121,7 +121,7 @@ fn check_markers(draws: &mut Draws) -> Checked {
     Ok(())
 }
 
-pub(crate) fn check(draws: &mut Draws) -> Checked {
-    check_long_text(draws)?;
-    check_markers(draws)
+pub(crate) fn check(rng: &mut SeededRng) -> Checked {
+    check_long_text(rng)?;
+    check_markers(rng)
 }

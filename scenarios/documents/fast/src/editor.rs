@@ -1,7 +1,7 @@
 //! An edit in progress, and the comparisons that all kinds of content share.
 
-use holdfast_crdt::{Anchor, Any, Document, Edit, EditError, Held, Place};
-use holdfast_sim::{check::Violation, draw::Draws};
+use holdfast_crdt::{Anchor, Any, Content, Document, Edit, EditError, TypeRef};
+use holdfast_sim::{check::Violation, draw::SeededRng};
 use holdfast_worker::machine::{StepLog, mismatch};
 use serde_json::{Value, json};
 use std::{fmt::Debug, ops::Range};
@@ -16,7 +16,7 @@ pub(crate) struct Editor<'a> {
     pub author: u64,
     /// The number of the step, from which new values are derived.
     pub step: u32,
-    pub draws: &'a mut Draws,
+    pub rng: &'a mut SeededRng,
     pub log: &'a mut StepLog,
 }
 
@@ -54,24 +54,24 @@ impl Debug for Json<'_> {
 }
 
 /// Converts content to JSON. A nested type becomes an object whose only member names its shape.
-pub(crate) fn to_json(held: &Held) -> Value {
-    match held {
-        Held::Value(value) => value.to_json(),
-        Held::Text(pieces) => {
-            let pieces = pieces
+pub(crate) fn to_json(content: &Content) -> Value {
+    match content {
+        Content::Value(value) => value.to_json(),
+        Content::Text(spans) => {
+            let spans = spans
                 .iter()
-                .map(|piece| json!([to_json(&piece.held), piece.marks]));
-            json!({"$text": Value::from_iter(pieces)})
+                .map(|span| json!([to_json(&span.held), span.marks]));
+            json!({"$text": Value::from_iter(spans)})
         }
-        Held::Array(all) => json!({"$array": Value::from_iter(all.iter().map(to_json))}),
-        Held::Map(members) => {
+        Content::Array(all) => json!({"$array": Value::from_iter(all.iter().map(to_json))}),
+        Content::Map(members) => {
             let members = members
                 .iter()
-                .map(|(key, held)| (key.clone(), to_json(held)));
+                .map(|(key, content)| (key.clone(), to_json(content)));
             json!({"$map": Value::Object(members.collect())})
         }
-        Held::Xml(xml) => json!({"$xml": xml}),
-        Held::Document { guid, .. } => json!({"$document": guid}),
+        Content::Xml(xml) => json!({"$xml": xml}),
+        Content::Document { guid, .. } => json!({"$document": guid}),
     }
 }
 
@@ -81,28 +81,35 @@ pub(crate) fn contents(document: &Document) -> Value {
     let names = document.roots().map(|(name, _)| name);
     let names = names.filter(|name| document.shape_of(name).is_some());
     let read = |name: &str| {
-        let held = || document.read(&name.into(), None).map(|held| to_json(&held));
-        (name.to_owned(), json!(document.shared(name).or_else(held)))
+        let content = || {
+            document
+                .read(&name.into(), None)
+                .map(|content| to_json(&content))
+        };
+        (
+            name.to_owned(),
+            json!(document.shared(name).or_else(content)),
+        )
     };
     Value::Object(names.map(read).collect())
 }
 
 /// Picks one of the candidates, which are identified by step numbers. The choice stays the same when others are removed.
 pub(crate) fn pick_stably<T>(
-    draws: &mut Draws,
+    rng: &mut SeededRng,
     candidates: impl Iterator<Item = (u32, T)>,
 ) -> Option<T> {
-    let mut ranks = draws.clone();
-    ranks.branch(draws.bits() as u32);
+    let mut ranks = rng.clone();
+    ranks.branch(rng.bits() as u32);
     let best = candidates.min_by_key(|(step, _)| ranks.nth(u64::from(*step)));
     best.map(|(_, candidate)| candidate)
 }
 
 /// Returns the name of a place in descriptions.
-pub(crate) fn name(place: &Place) -> String {
-    match place {
-        Place::Root(name) => name.clone(),
-        Place::Unit(id) => format!("#{}:{}", id.client, id.clock),
+pub(crate) fn name(type_ref: &TypeRef) -> String {
+    match type_ref {
+        TypeRef::Root(name) => name.clone(),
+        TypeRef::Unit(id) => format!("#{}:{}", id.client, id.clock),
     }
 }
 
@@ -114,34 +121,34 @@ impl Editor<'_> {
     /// Draws a range of at most `max_length` out of `length` elements. It is often at an end, so that authors edit the
     /// same position.
     pub fn draw_range(&mut self, length: usize, max_length: usize) -> Range<usize> {
-        let anywhere = self.draws.range(0, length as u64 + 1) as usize;
+        let anywhere = self.rng.range(0, length as u64 + 1) as usize;
         let start = *self
-            .draws
+            .rng
             .pick(&[0, length, length, anywhere, anywhere, anywhere, anywhere]);
-        let count = self.draws.range(0, max_length as u64 + 1) as usize;
+        let count = self.rng.range(0, max_length as u64 + 1) as usize;
         start..length.min(start + count)
     }
 
     /// Draws a value of any type, as JSON and as the engine takes it.
     pub fn draw_value(&mut self) -> (Value, Any) {
-        let whole = self.draws.magnitude(1, 1 << 53) as i64 - 1;
-        let json = match self.draws.range(0, 20) {
+        let integer = self.rng.magnitude(1, 1 << 53) as i64 - 1;
+        let json = match self.rng.range(0, 20) {
             0 => Value::Null,
-            1 => json!(self.draws.chance(0.5)),
-            2 => json!(whole),
-            3 => json!(-whole),
+            1 => json!(self.rng.chance(0.5)),
+            2 => json!(integer),
+            3 => json!(-integer),
             4 => json!(
-                self.draws
+                self.rng
                     .pick(&[63_i64, 64, -64, (1 << 31) - 1, 1 << 31, (1 << 53) - 1])
             ),
-            5 => json!(self.draws.pick(&[0.5, -0.1, 1e300])),
-            6 => json!({"$number": self.draws.pick(&["-0", "inf", "NaN"])}),
-            7 => json!({"$bigint": (-whole).to_string()}),
+            5 => json!(self.rng.pick(&[0.5, -0.1, 1e300])),
+            6 => json!({"$number": self.rng.pick(&["-0", "inf", "NaN"])}),
+            7 => json!({"$bigint": (-integer).to_string()}),
             8 => json!({"$undefined": true}),
             9 => json!({"$bytes": "aGk="}),
             10 => json!([self.step, "ö", [], {}]),
             11 => json!({"id": self.step, "tags": [null, true]}),
-            12 => json!("🙂".repeat(self.draws.magnitude(1, 200) as usize - 1)),
+            12 => json!("🙂".repeat(self.rng.magnitude(1, 200) as usize - 1)),
             _ => json!(self.step),
         };
         let any = Any::from(&json);
@@ -161,8 +168,8 @@ impl Editor<'_> {
     }
 
     /// Creates an anchor, and passes it through its JSON form.
-    pub fn anchor(&self, place: &Place, position: u32) -> Result<Anchor, Violation> {
-        let anchor = self.document().anchor(place, position);
+    pub fn anchor(&self, type_ref: &TypeRef, position: u32) -> Result<Anchor, Violation> {
+        let anchor = self.document().anchor(type_ref, position);
         let parsed = Anchor::from_json(&anchor.to_json());
         expect(
             LOCAL_EFFECT,

@@ -2,8 +2,8 @@
 //! gaps, as merged updates have them.
 
 use crate::editor::{Checked, expect};
-use holdfast_crdt::{Any, Document, Held, Place, Shape, StateVector};
-use holdfast_sim::{check::Violation, draw::Draws};
+use holdfast_crdt::{Any, Content, Document, Shape, StateVector, TypeRef};
+use holdfast_sim::{check::Violation, draw::SeededRng};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,7 +26,7 @@ struct Element {
     kind: u8,
     bytes: Vec<u8>,
     /// The decoded value, or `None` if the element is sent as a tombstone.
-    held: Option<Held>,
+    content: Option<Content>,
 }
 
 pub(crate) fn varint(number: u64) -> Vec<u8> {
@@ -41,41 +41,44 @@ pub(crate) fn string(text: &str) -> Vec<u8> {
 }
 
 /// Draws a value with its lib0 encoding.
-fn draw_any(draws: &mut Draws) -> (Vec<u8>, Any) {
+fn draw_any(rng: &mut SeededRng) -> (Vec<u8>, Any) {
     let tagged = |tag: u8, bytes: &[u8]| [&[tag], bytes].concat();
-    let whole = draws.magnitude(64, 1 << 53);
-    match draws.range(0, 11) {
+    let integer = rng.magnitude(64, 1 << 53);
+    match rng.range(0, 11) {
         0 => (vec![127], Any::Undefined),
         1 => (vec![126], Any::Null),
         2 => {
-            let (sign, bit) = *draws.pick(&[(1.0, 0), (-1.0, 64)]);
-            let head = vec![125, 128 | bit | (whole % 64) as u8];
+            let (sign, bit) = *rng.pick(&[(1.0, 0), (-1.0, 64)]);
+            let head = vec![125, 128 | bit | (integer % 64) as u8];
             (
-                [head, varint(whole / 64)].concat(),
-                Any::Number(sign * whole as f64),
+                [head, varint(integer / 64)].concat(),
+                Any::Number(sign * integer as f64),
             )
         }
         3 => (
-            tagged(124, &(whole as f32).to_be_bytes()),
-            Any::Number((whole as f32).into()),
+            tagged(124, &(integer as f32).to_be_bytes()),
+            Any::Number((integer as f32).into()),
         ),
         4 => (
-            tagged(123, &(whole as f64 / 3.0).to_be_bytes()),
-            Any::Number(whole as f64 / 3.0),
+            tagged(123, &(integer as f64 / 3.0).to_be_bytes()),
+            Any::Number(integer as f64 / 3.0),
         ),
-        5 => (tagged(122, &whole.to_be_bytes()), Any::BigInt(whole as i64)),
-        6 => (vec![121 - (whole % 2) as u8], Any::Bool(whole % 2 == 1)),
+        5 => (
+            tagged(122, &integer.to_be_bytes()),
+            Any::BigInt(integer as i64),
+        ),
+        6 => (vec![121 - (integer % 2) as u8], Any::Bool(integer % 2 == 1)),
         7 => (tagged(119, &string("é")), Any::Text("é".into())),
-        8 => (vec![116, 1, whole as u8], Any::Bytes(vec![whole as u8])),
+        8 => (vec![116, 1, integer as u8], Any::Bytes(vec![integer as u8])),
         9 => {
-            let (bytes, any) = draw_any(draws);
+            let (bytes, any) = draw_any(rng);
             (
                 [vec![117, 2, 126], bytes].concat(),
                 Any::Array(vec![Any::Null, any]),
             )
         }
         _ => {
-            let (bytes, any) = draw_any(draws);
+            let (bytes, any) = draw_any(rng);
             (
                 [vec![118, 1], string("k"), bytes].concat(),
                 Any::Object(vec![("k".into(), any)]),
@@ -84,22 +87,25 @@ fn draw_any(draws: &mut Draws) -> (Vec<u8>, Any) {
     }
 }
 
-fn draw_element(kind: u8, draws: &mut Draws) -> Element {
-    let number = draws.range(0, 200);
-    let (bytes, held) = match kind {
+fn draw_element(kind: u8, rng: &mut SeededRng) -> Element {
+    let number = rng.range(0, 200);
+    let (bytes, content) = match kind {
         JSON => {
             let any = Any::Array(vec![Any::Number(number as f64)]);
-            (string(&json!([number]).to_string()), Some(Held::Value(any)))
+            (
+                string(&json!([number]).to_string()),
+                Some(Content::Value(any)),
+            )
         }
         BINARY => (
             vec![1, number as u8],
-            Some(Held::Value(Any::Bytes(vec![number as u8]))),
+            Some(Content::Value(Any::Bytes(vec![number as u8]))),
         ),
         TYPE => {
             let empty = [
-                Held::Array(Vec::new()),
-                Held::Map(BTreeMap::new()),
-                Held::Text(Vec::new()),
+                Content::Array(Vec::new()),
+                Content::Map(BTreeMap::new()),
+                Content::Text(Vec::new()),
             ];
             (
                 vec![(number % 3) as u8],
@@ -107,19 +113,23 @@ fn draw_element(kind: u8, draws: &mut Draws) -> Element {
             )
         }
         ANY => {
-            let (bytes, any) = draw_any(draws);
-            (bytes, Some(Held::Value(any)))
+            let (bytes, any) = draw_any(rng);
+            (bytes, Some(Content::Value(any)))
         }
         SUBDOCUMENT => {
-            let (guid, (bytes, options)) = (number.to_string(), draw_any(draws));
+            let (guid, (bytes, options)) = (number.to_string(), draw_any(rng));
             (
                 [string(&guid), bytes].concat(),
-                Some(Held::Document { guid, options }),
+                Some(Content::Document { guid, options }),
             )
         }
         _ => (Vec::new(), None),
     };
-    Element { kind, bytes, held }
+    Element {
+        kind,
+        bytes,
+        content,
+    }
 }
 
 /// Encodes the elements whose clocks are in `sent`, which is sorted, and the deletion of some ranges.
@@ -173,7 +183,7 @@ fn compare(document: &Document, known: &[Element], deleted: &BTreeSet<usize>) ->
         .iter()
         .enumerate()
         .filter(|(clock, _)| !deleted.contains(clock));
-    let live = Vec::from_iter(live.filter_map(|(_, element)| element.held.clone()));
+    let live = Vec::from_iter(live.filter_map(|(_, element)| element.content.clone()));
     expect(
         PROPERTY,
         "the inserted units of a Yjs client",
@@ -186,11 +196,11 @@ fn compare(document: &Document, known: &[Element], deleted: &BTreeSet<usize>) ->
         &((known.len() - live.len()) as u64),
         &document.edits().1,
     )?;
-    let got = document.read(&Place::from(ROOT), Some(Shape::Array));
+    let got = document.read(&TypeRef::from(ROOT), Some(Shape::Array));
     expect(
         PROPERTY,
         "the array of a Yjs client",
-        &Some(Held::Array(live)),
+        &Some(Content::Array(live)),
         &got,
     )
 }
@@ -207,10 +217,10 @@ fn check_reload(document: &Document, elements: &[Element], deleted: &BTreeSet<us
     compare(&loaded, elements, deleted)
 }
 
-fn draw_elements(draws: &mut Draws) -> Vec<Element> {
+fn draw_elements(rng: &mut SeededRng) -> Vec<Element> {
     let mut elements = Vec::new();
-    for _ in 0..draws.range(2, 9) {
-        let kind = *draws.pick(&[
+    for _ in 0..rng.range(2, 9) {
+        let kind = *rng.pick(&[
             COLLECTED,
             DELETED,
             JSON,
@@ -220,27 +230,27 @@ fn draw_elements(draws: &mut Draws) -> Vec<Element> {
             ANY,
             SUBDOCUMENT,
         ]);
-        elements.extend((0..draws.range(1, 5)).map(|_| draw_element(kind, draws)));
+        elements.extend((0..rng.range(1, 5)).map(|_| draw_element(kind, rng)));
     }
     elements
 }
 
 /// Returns the updates that the client sent.
-pub(crate) fn check(draws: &mut Draws) -> Result<Vec<Vec<u8>>, Violation> {
-    let elements = draw_elements(draws);
+pub(crate) fn check(rng: &mut SeededRng) -> Result<Vec<Vec<u8>>, Violation> {
+    let elements = draw_elements(rng);
     let count = elements.len();
-    let draw_range = |draws: &mut Draws, longest: usize| {
-        let start = draws.range(0, count as u64) as usize;
+    let draw_range = |rng: &mut SeededRng, longest: usize| {
+        let start = rng.range(0, count as u64) as usize;
         (
             start,
-            1 + draws.range(0, longest.min(count - start) as u64) as usize,
+            1 + rng.range(0, longest.min(count - start) as u64) as usize,
         )
     };
 
     let mut document = Document::default();
     let (mut received, mut deleted, mut updates) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
     for part in 1..=PARTS {
-        let ranges = [(); 2].map(|()| draw_range(draws, count));
+        let ranges = [(); 2].map(|()| draw_range(rng, count));
         let is_sent = |clock: &usize| {
             ranges
                 .iter()
@@ -251,8 +261,8 @@ pub(crate) fn check(draws: &mut Draws) -> Result<Vec<Vec<u8>>, Violation> {
                 .filter(|clock| is_sent(clock) || (part == PARTS && !received.contains(clock))),
         );
         let deletions = Vec::from_iter(
-            (0..draws.range(0, 3))
-                .map(|_| draw_range(draws, 3))
+            (0..rng.range(0, 3))
+                .map(|_| draw_range(rng, 3))
                 .filter(|_| part.is_multiple_of(2)),
         );
         let update = encode(&elements, &sent, &deletions);

@@ -5,12 +5,12 @@ use crate::{
     foreign::varint,
 };
 use holdfast_crdt::{ApplyError, Document, MAX_DEPTH, StateVector, authors};
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use serde_json::value::RawValue;
 use std::collections::BTreeSet;
 
 const PROPERTY: &str = "malformed-update";
-const DAMAGES: usize = 120;
+const CORRUPTIONS: usize = 120;
 const MAX_CLOCK: u64 = u32::MAX as u64;
 
 /// The unread part of an update. Every method returns `None` if the input is malformed.
@@ -140,16 +140,16 @@ impl<'a> Input<'a> {
     }
 }
 
-fn damage(original: &[u8], draws: &mut Draws) -> Vec<u8> {
+fn corrupt(original: &[u8], rng: &mut SeededRng) -> Vec<u8> {
     let mut bytes = original.to_vec();
-    let mut at = draws.range(0, bytes.len() as u64) as usize;
-    let replacement = match draws.range(0, 9) {
+    let mut at = rng.range(0, bytes.len() as u64) as usize;
+    let replacement = match rng.range(0, 9) {
         0 => return bytes[..at].to_vec(),
         1 => Vec::new(),
-        2 => vec![bytes[at], draws.bits() as u8],
-        3 => vec![bytes[at] ^ (1 << draws.range(0, 8))],
-        4 => vec![*draws.pick(&[0, 7, 11, 115, 128, 255])],
-        5 | 6 => varint(*draws.pick(&[
+        2 => vec![bytes[at], rng.bits() as u8],
+        3 => vec![bytes[at] ^ (1 << rng.range(0, 8))],
+        4 => vec![*rng.pick(&[0, 7, 11, 115, 128, 255])],
+        5 | 6 => varint(*rng.pick(&[
             MAX_CLOCK - 1,
             MAX_CLOCK,
             MAX_CLOCK + 1,
@@ -162,14 +162,14 @@ fn damage(original: &[u8], draws: &mut Draws) -> Vec<u8> {
                 .iter()
                 .position(|byte| [120, 121, 126, 127].contains(byte))
                 .unwrap_or(0);
-            let level = *draws.pick::<&[u8]>(&[&[117, 1], &[118, 1, 0]]);
+            let level = *rng.pick::<&[u8]>(&[&[117, 1], &[118, 1, 0]]);
             match kind {
                 7 => [
-                    level.repeat(MAX_DEPTH - 1 + draws.range(0, 3) as usize),
+                    level.repeat(MAX_DEPTH - 1 + rng.range(0, 3) as usize),
                     vec![126],
                 ]
                 .concat(),
-                _ => [vec![125], vec![129; draws.range(7, 10) as usize], vec![1]].concat(),
+                _ => [vec![125], vec![129; rng.range(7, 10) as usize], vec![1]].concat(),
             }
         }
     };
@@ -178,7 +178,7 @@ fn damage(original: &[u8], draws: &mut Draws) -> Vec<u8> {
 }
 
 /// Offers damaged copies of `updates` to a document.
-pub(crate) fn check(document: &mut Document, updates: &[&[u8]], draws: &mut Draws) -> Checked {
+pub(crate) fn check(document: &mut Document, updates: &[&[u8]], rng: &mut SeededRng) -> Checked {
     let state = |document: &Document| {
         (
             document.encode(&StateVector::default()),
@@ -186,9 +186,9 @@ pub(crate) fn check(document: &mut Document, updates: &[&[u8]], draws: &mut Draw
         )
     };
     let before = state(document);
-    for _ in 0..DAMAGES {
-        let original = *draws.pick(updates);
-        let update = damage(original, draws);
+    for _ in 0..CORRUPTIONS {
+        let original = *rng.pick(updates);
+        let update = corrupt(original, rng);
         let expected = Input(&update).update();
         let is_valid = expected.is_some();
         let is_rejected =
@@ -203,8 +203,8 @@ pub(crate) fn check(document: &mut Document, updates: &[&[u8]], draws: &mut Draw
         )?;
     }
     let vector = document.state_vector().encode();
-    for _ in 0..DAMAGES / 20 {
-        let bytes = damage(&vector, draws);
+    for _ in 0..CORRUPTIONS / 20 {
+        let bytes = corrupt(&vector, rng);
         let (expected, got) = (
             Input(&bytes).reads_as_state_vector(),
             StateVector::decode(&bytes).is_ok(),

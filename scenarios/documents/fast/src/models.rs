@@ -57,8 +57,8 @@ impl Models {
             Content::Text => Container::root("text", Shape::Text),
             Content::Containers => {
                 let roots = [("array", Shape::Array), ("map", Shape::Map)];
-                let (root, shape) = *editor.draws.pick(&roots);
-                let is_nested = editor.draws.chance(0.5);
+                let (root, shape) = *editor.rng.pick(&roots);
+                let is_nested = editor.rng.chance(0.5);
                 let nested = editor.pick_nested(&self.nested).filter(|_| is_nested);
                 nested.unwrap_or(Container::root(root, shape))
             }

@@ -1,7 +1,7 @@
 //! Nested content in its lossless JSON form, which must read back as it was written.
 
 use crate::editor::{Checked, Editor, LOCAL_EFFECT, expect, expect_json};
-use holdfast_crdt::{Document, Place};
+use holdfast_crdt::{Document, TypeRef};
 use serde_json::{Value, json};
 
 const ROOT: &str = "nodes";
@@ -43,21 +43,21 @@ fn invalid_nodes() -> [Value; 8] {
 impl Editor<'_> {
     /// Sets a member of the root to a node, or inserts a child into the node that it has.
     pub fn edit_nodes(&mut self) -> Checked {
-        let key = *self.draws.pick(&KEYS);
+        let key = *self.rng.pick(&KEYS);
         let mut expected = anonymous_node(self.document(), ROOT)["members"][key].clone();
         let root = self.document().node(ROOT).unwrap_or_default();
         let nested = root["members"][key]["id"]
             .as_str()
-            .and_then(Place::parse_id);
-        let nested = nested.filter(|_| expected["children"].is_array() && self.draws.chance(0.5));
+            .and_then(TypeRef::parse_id);
+        let nested = nested.filter(|_| expected["children"].is_array() && self.rng.chance(0.5));
 
-        let is_valid = self.draws.chance(0.9);
+        let is_valid = self.rng.chance(0.9);
         let node = if is_valid {
             self.draw_node(0)
         } else {
-            self.draws.pick(&invalid_nodes()).clone()
+            self.rng.pick(&invalid_nodes()).clone()
         };
-        let (is_accepted, result) = if let Some(place) = nested {
+        let (is_accepted, result) = if let Some(type_ref) = nested {
             self.log
                 .call(|| format!("{ROOT}.{key}: insert {node} at 0"));
             let is_xml = matches!(node["$yjs"].as_str(), Some("element" | "xml_text" | "hook"));
@@ -65,7 +65,7 @@ impl Editor<'_> {
             if let Some(children) = expected["children"].as_array_mut().filter(|_| is_accepted) {
                 children.insert(0, node.clone());
             }
-            (is_accepted, self.edit.push_node(&place, 0, &node))
+            (is_accepted, self.edit.push_node(&type_ref, 0, &node))
         } else {
             self.log.call(|| format!("{ROOT}: set {key:?} to {node}"));
             if is_valid {
@@ -86,7 +86,7 @@ impl Editor<'_> {
 
     fn draw_node(&mut self, depth: u32) -> Value {
         let kinds = if depth < MAX_DEPTH { 8 } else { 2 };
-        match self.draws.range(0, kinds) {
+        match self.rng.range(0, kinds) {
             0 => self.draw_value().0,
             1 => json!({"$yjs": "value", "value": {"$yjs": self.step}}),
             2 | 3 => {
@@ -105,7 +105,7 @@ impl Editor<'_> {
     }
 
     fn draw_xml(&mut self, depth: u32) -> Value {
-        match self.draws.range(0, if depth < MAX_DEPTH { 3 } else { 1 }) {
+        match self.rng.range(0, if depth < MAX_DEPTH { 3 } else { 1 }) {
             0 => json!({"$yjs": "hook", "name": "chart", "members": {"kind": self.step}}),
             1 => json!({"$yjs": "xml_text", "delta": self.draw_delta(depth)}),
             _ => {
@@ -125,12 +125,12 @@ impl Editor<'_> {
             json!({"insert": {"$yjs": "value", "value": "an embedded string"}}),
             json!({"insert": self.draw_xml(depth + 1)}),
         ];
-        self.draws.shuffle(&mut spans);
-        spans.truncate(self.draws.range(0, 5) as usize);
+        self.rng.shuffle(&mut spans);
+        spans.truncate(self.rng.range(0, 5) as usize);
         spans
     }
 
     fn draw_list(&mut self, mut draw: impl FnMut(&mut Self) -> Value) -> Vec<Value> {
-        (0..self.draws.range(0, 4)).map(|_| draw(self)).collect()
+        (0..self.rng.range(0, 4)).map(|_| draw(self)).collect()
     }
 }

@@ -1,7 +1,7 @@
 //! An array of unique numbers, which shows whether concurrent edits lose, repeat or reorder elements.
 
 use crate::editor::{Checked, Editor, LOCAL_EFFECT, expect};
-use holdfast_crdt::{Any, Document, Held, Place, Shape};
+use holdfast_crdt::{Any, Content, Document, Shape, TypeRef};
 use holdfast_sim::check::Violation;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,11 +18,11 @@ pub(crate) struct Numbers {
 }
 
 fn read(document: &Document) -> Vec<u32> {
-    let Some(Held::Array(all)) = document.read(&ROOT.into(), Some(Shape::Array)) else {
+    let Some(Content::Array(all)) = document.read(&ROOT.into(), Some(Shape::Array)) else {
         return Vec::new();
     };
-    let number = |held: &Held| match held {
-        Held::Value(Any::Number(number)) => *number as u32,
+    let number = |content: &Content| match content {
+        Content::Value(Any::Number(number)) => *number as u32,
         _ => u32::MAX,
     };
     all.iter().map(number).collect()
@@ -31,9 +31,9 @@ fn read(document: &Document) -> Vec<u32> {
 impl Numbers {
     /// Inserts or deletes some numbers.
     pub fn edit(&mut self, editor: &mut Editor<'_>) -> Checked {
-        let place = Place::from(ROOT);
-        let is_delete = editor.draws.chance(0.35);
-        let count = editor.draws.range(1, 4) as u32;
+        let type_ref = TypeRef::from(ROOT);
+        let is_delete = editor.rng.chance(0.35);
+        let count = editor.rng.range(1, 4) as u32;
         let mut expected = read(editor.document());
         let range = editor.draw_range(expected.len(), 4);
         let at = range.start;
@@ -44,7 +44,9 @@ impl Numbers {
                 .log
                 .call(|| format!("{ROOT}: delete {deleted:?} at {at}"));
             self.present.retain(|number| !deleted.contains(number));
-            editor.edit.delete(&place, at as u32, deleted.len() as u32)
+            editor
+                .edit
+                .delete(&type_ref, at as u32, deleted.len() as u32)
         } else {
             let new: Vec<u32> = (self.next..self.next + count).collect();
             editor
@@ -59,7 +61,7 @@ impl Numbers {
             self.neighbours
                 .extend(around.map(|pair| (pair[0], pair[1])));
             let values = Vec::from_iter(new.iter().map(|number| Any::Number((*number).into())));
-            editor.edit.push(&place, at as u32, &values)
+            editor.edit.push(&type_ref, at as u32, &values)
         };
         editor.check_result(Ok(()), result)?;
         expect(LOCAL_EFFECT, ROOT, &expected, &read(editor.document()))

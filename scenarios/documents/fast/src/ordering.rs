@@ -2,8 +2,8 @@
 //! [`Order`]. Convergence alone would accept any order that all replicas agree on.
 
 use crate::editor::{Checked, expect};
-use holdfast_crdt::{Anchor, Document, Order, Place, StateVector};
-use holdfast_sim::draw::Draws;
+use holdfast_crdt::{Anchor, Document, Order, StateVector, TypeRef};
+use holdfast_sim::draw::SeededRng;
 use std::collections::BTreeSet;
 
 const PROPERTY: &str = "merge-order";
@@ -35,13 +35,13 @@ fn glyph(letter: usize) -> char {
 fn yata_index(letters: &[Letter], list: &[usize], new: &Letter) -> usize {
     let index = |letter: Option<usize>| list.iter().position(|other| Some(*other) == letter);
     let left = index(new.left);
-    let mut place = left.map_or(0, |left| left + 1);
+    let mut insert_at = left.map_or(0, |left| left + 1);
     let mut is_undecided = false;
     let competitors = list
         .iter()
         .enumerate()
         .take(index(new.right).unwrap_or(list.len()));
-    for (at, other) in competitors.skip(place) {
+    for (at, other) in competitors.skip(insert_at) {
         let other = &letters[*other];
         let is_sibling = other.left == new.left;
         if index(other.left) < left
@@ -53,10 +53,10 @@ fn yata_index(letters: &[Letter], list: &[usize], new: &Letter) -> usize {
             is_undecided = other.author > new.author;
         }
         if !is_undecided {
-            place = at + 1;
+            insert_at = at + 1;
         }
     }
-    place
+    insert_at
 }
 
 /// Appends a subtree of the Fugue tree (Weidner and Kleppmann 2023) in order. `known` is sorted by author.
@@ -81,15 +81,20 @@ impl Typist {
             .collect()
     }
 
-    fn edit(&mut self, letters: &mut Vec<Letter>, place: &Place, draws: &mut Draws) -> Checked {
+    fn edit(
+        &mut self,
+        letters: &mut Vec<Letter>,
+        type_ref: &TypeRef,
+        rng: &mut SeededRng,
+    ) -> Checked {
         let visible = self.visible();
-        let anywhere = draws.range(0, visible.len() as u64 + 1) as usize;
-        let position = *draws.pick(&[0, visible.len().min(1), visible.len(), anywhere, anywhere]);
-        let count = *draws.pick(&[1, 1, 1, 2, 3]);
+        let anywhere = rng.range(0, visible.len() as u64 + 1) as usize;
+        let position = *rng.pick(&[0, visible.len().min(1), visible.len(), anywhere, anywhere]);
+        let count = *rng.pick(&[1, 1, 1, 2, 3]);
         let mut edit = self.document.edit(self.author);
-        let result = if position + count <= visible.len() && draws.chance(0.25) {
+        let result = if position + count <= visible.len() && rng.chance(0.25) {
             self.deleted.extend(&visible[position..position + count]);
-            edit.delete(place, position as u32, count as u32)
+            edit.delete(type_ref, position as u32, count as u32)
         } else {
             let mut left = position.checked_sub(1).map(|before| visible[before]);
             let start = self
@@ -118,7 +123,7 @@ impl Typist {
                 });
                 left = Some(letters.len() - 1);
             }
-            edit.write(place, position as u32, &text)
+            edit.write(type_ref, position as u32, &text)
         };
         drop(edit.finish());
         expect("refusal", "the result of typing", &Ok(()), &result)
@@ -152,13 +157,13 @@ impl Typist {
         )
     }
 
-    fn check(&self, order: Order, place: &Place) -> Checked {
+    fn check(&self, order: Order, type_ref: &TypeRef) -> Checked {
         let expected = String::from_iter(self.visible().into_iter().map(glyph));
         expect(
             PROPERTY,
             &format!("a text in the order {order:?}"),
             &expected,
-            &self.document.text(place),
+            &self.document.text(type_ref),
         )?;
         expect(
             "exactly-once",
@@ -169,25 +174,25 @@ impl Typist {
     }
 }
 
-pub(crate) fn check(order: Order, draws: &mut Draws) -> Checked {
-    let place = Place::from("text");
-    let mut typists = Vec::from_iter((0..draws.range(2, 5)).map(|number| Typist {
-        author: draws.range(0, 20) * 4 + number,
+pub(crate) fn check(order: Order, rng: &mut SeededRng) -> Checked {
+    let type_ref = TypeRef::from("text");
+    let mut typists = Vec::from_iter((0..rng.range(2, 5)).map(|number| Typist {
+        author: rng.range(0, 20) * 4 + number,
         document: Document::new(order),
         list: Vec::new(),
         deleted: BTreeSet::new(),
     }));
     let mut letters = Vec::new();
     for _ in 0..STEPS {
-        let [at, from] = [(); 2].map(|()| draws.range(0, typists.len() as u64) as usize);
-        if at == from || draws.chance(0.3) {
-            typists[at].edit(&mut letters, &place, draws)?;
-            typists[at].check(order, &place)?;
+        let [at, from] = [(); 2].map(|()| rng.range(0, typists.len() as u64) as usize);
+        if at == from || rng.chance(0.3) {
+            typists[at].edit(&mut letters, &type_ref, rng)?;
+            typists[at].check(order, &type_ref)?;
             continue;
         }
 
         let (source, target) = (&typists[from], &typists[at]);
-        let known = if draws.chance(0.5) {
+        let known = if rng.chance(0.5) {
             target.document.state_vector()
         } else {
             StateVector::default()
@@ -217,9 +222,9 @@ pub(crate) fn check(order: Order, draws: &mut Draws) -> Checked {
         )?;
 
         let typist = &mut typists[at];
-        let position = draws.range(0, typist.list.len() as u64 + 1) as usize;
+        let position = rng.range(0, typist.list.len() as u64 + 1) as usize;
         let anchored = typist.visible().get(position).copied();
-        let anchor = typist.document.anchor(&place, position as u32);
+        let anchor = typist.document.anchor(&type_ref, position as u32);
         expect(
             "refusal",
             "the result of a merge",
@@ -228,7 +233,7 @@ pub(crate) fn check(order: Order, draws: &mut Draws) -> Checked {
         )?;
         typist.merge(&letters, order, &missing);
         typist.deleted.extend(deleted);
-        typist.check(order, &place)?;
+        typist.check(order, &type_ref)?;
         typist.check_anchor(&anchor, anchored)?;
     }
     Ok(())

@@ -6,8 +6,8 @@ use crate::{
     foreign::{string, varint},
     views,
 };
-use holdfast_crdt::{Any, ApplyError, Document, Held, MAX_DEPTH, Place, Shape};
-use holdfast_sim::draw::Draws;
+use holdfast_crdt::{Any, ApplyError, Content, Document, MAX_DEPTH, Shape, TypeRef};
+use holdfast_sim::draw::SeededRng;
 use serde_json::{Value, json};
 
 const PROPERTY: &str = "read-back";
@@ -26,7 +26,7 @@ fn load(updates: &[Vec<u8>]) -> (Document, Result<(), ApplyError>) {
 }
 
 /// Checks that XML is serialized as Yjs does, and that its escaped form has no markup from its text.
-fn check_xml(draws: &mut Draws) -> Checked {
+fn check_xml(rng: &mut SeededRng) -> Checked {
     let spellings = [
         ["x", "x", "x"],
         ["<", "&lt;", "&lt;"],
@@ -34,7 +34,7 @@ fn check_xml(draws: &mut Draws) -> Checked {
         ["&", "&amp;", "&amp;"],
         ["\"", "\"", "&quot;"],
     ];
-    let [name, key, value, mark, text] = [(); 5].map(|()| *draws.pick(&spellings));
+    let [name, key, value, mark, text] = [(); 5].map(|()| *rng.pick(&spellings));
     let span = json!({"$yjs": "xml_text", "delta": [{"insert": text[0], "attributes": {mark[0]: {key[0]: value[0]}}}]});
     let plain = json!({"$yjs": "text", "delta": [{"insert": text[0]}]});
     let node = json!({"$yjs": "element", "name": name[0], "members": {key[0]: value[0], "y": 1, "z": plain}, "children": [span]});
@@ -45,31 +45,31 @@ fn check_xml(draws: &mut Draws) -> Checked {
             format!("{}=\"{}\"", key[form], value[quoted]),
         );
         let content = format!("<{mark} {attribute}>{}</{mark}>", text[form]);
-        Some(Held::Xml(format!(
+        Some(Content::Xml(format!(
             "<{name} {attribute} y=\"1\" z=\"{}\">{content}</{name}>",
             text[quoted]
         )))
     });
 
-    let (mut document, place) = (Document::default(), Place::from(ROOT));
+    let (mut document, type_ref) = (Document::default(), TypeRef::from(ROOT));
     let mut edit = document.edit(1);
     expect(
         "refusal",
         "the result of inserting XML",
         &Ok(()),
-        &edit.push_node(&place, 0, &node),
+        &edit.push_node(&type_ref, 0, &node),
     )?;
     drop(edit.finish());
     expect(
         PROPERTY,
         "XML, plain and escaped",
         &expected,
-        &[document.read(&place, None), document.read_escaped(ROOT)],
+        &[document.read(&type_ref, None), document.read_escaped(ROOT)],
     )?;
 
     // A root that begins with XML may be an array of types, but editors cannot read a plain value in a fragment.
     let mut edit = document.edit(1);
-    let accepted = [json!(1), plain].map(|node| edit.push_node(&place, 1, &node).is_ok());
+    let accepted = [json!(1), plain].map(|node| edit.push_node(&type_ref, 1, &node).is_ok());
     expect(
         "refusal",
         "whether a value and a text are accepted after XML",
@@ -79,14 +79,14 @@ fn check_xml(draws: &mut Draws) -> Checked {
 }
 
 /// Checks that types are read to the maximum depth, and no further.
-fn check_depth(draws: &mut Draws) -> Checked {
-    let depth = MAX_DEPTH - 1 + draws.range(0, 4) as usize;
-    let shape = *draws.pick(&[Shape::Array, Shape::Map, Shape::XmlElement("p")]);
-    let (mut document, root) = (Document::default(), Place::from(ROOT));
+fn check_depth(rng: &mut SeededRng) -> Checked {
+    let depth = MAX_DEPTH - 1 + rng.range(0, 4) as usize;
+    let shape = *rng.pick(&[Shape::Array, Shape::Map, Shape::XmlElement("p")]);
+    let (mut document, root) = (Document::default(), TypeRef::from(ROOT));
     let mut edit = document.edit(1);
-    let innermost = (0..depth).try_fold(root.clone(), |place, _| match shape {
-        Shape::Map => edit.set_type(&place, "k", shape),
-        _ => edit.push_type(&place, 0, shape),
+    let innermost = (0..depth).try_fold(root.clone(), |type_ref, _| match shape {
+        Shape::Map => edit.set_type(&type_ref, "k", shape),
+        _ => edit.push_type(&type_ref, 0, shape),
     });
     drop(edit.finish());
     expect(
@@ -122,17 +122,17 @@ fn check_depth(draws: &mut Draws) -> Checked {
 }
 
 /// Checks JSON that JavaScript accepts: lone surrogates become U+FFFD, and numbers that are too large become infinite.
-fn check_embed(draws: &mut Draws) -> Checked {
+fn check_embed(rng: &mut SeededRng) -> Checked {
     let units = Vec::<u16>::from_iter(
-        (0..draws.range(0, 6))
-            .map(|_| *draws.pick(&[0x5c, 0x75, 0xd7ff, 0xd800, 0xdbff, 0xdc00, 0xdfff, 0xe000])),
+        (0..rng.range(0, 6))
+            .map(|_| *rng.pick(&[0x5c, 0x75, 0xd7ff, 0xd800, 0xdbff, 0xdc00, 0xdfff, 0xe000])),
     );
     let escape = |unit: &u16| match unit {
         0x5c => "\\\\ud800".to_owned(),
         _ => format!("\\u{unit:04x}"),
     };
     let text = String::from_utf16_lossy(&units).replace('\\', "\\ud800");
-    let (digits, number) = *draws.pick(&[
+    let (digits, number) = *rng.pick(&[
         ("2", 2.0),
         ("1e999", f64::INFINITY),
         ("-1e999", f64::NEG_INFINITY),
@@ -151,19 +151,18 @@ fn check_embed(draws: &mut Draws) -> Checked {
     expect(
         PROPERTY,
         "an embed of a Yjs client",
-        &(Ok(()), Some(Held::Array(vec![Held::Value(expected)]))),
+        &(Ok(()), Some(Content::Array(vec![Content::Value(expected)]))),
         &(result, got),
     )?;
     views::check_json(&document)
 }
 
 /// Checks that a deletion that splits a surrogate pair leaves U+FFFD, as in Yjs.
-fn check_surrogates(draws: &mut Draws) -> Checked {
-    let text =
-        String::from_iter((0..draws.range(1, 6)).map(|_| *draws.pick(&['a', 'ö', '🙂', '🙂'])));
+fn check_surrogates(rng: &mut SeededRng) -> Checked {
+    let text = String::from_iter((0..rng.range(1, 6)).map(|_| *rng.pick(&['a', 'ö', '🙂', '🙂'])));
     let units = Vec::from_iter(text.encode_utf16());
-    let start = draws.range(0, units.len() as u64) as usize;
-    let end = draws.range(start as u64, units.len() as u64) as usize + 1;
+    let start = rng.range(0, units.len() as u64) as usize;
+    let end = rng.range(start as u64, units.len() as u64) as usize + 1;
     let expected =
         String::from_utf16_lossy(&units[..start]) + &String::from_utf16_lossy(&units[end..]);
     let (document, result) = load(&[
@@ -180,19 +179,19 @@ fn check_surrogates(draws: &mut Draws) -> Checked {
 }
 
 /// Checks that a number is encoded as lib0 does, and that an integer beyond 53 bits keeps its value.
-fn check_number(draws: &mut Draws) -> Checked {
-    let whole: i64 =
-        (1_i64 << *draws.pick(&[6_u32, 13, 24, 31, 31, 40, 53])) + draws.range(0, 3) as i64 - 1;
-    let (signed, sign) = *draws.pick(&[(whole, 0), (-whole, 64)]);
-    let content = match whole {
-        0..64 => vec![125, sign | whole as u8],
+fn check_number(rng: &mut SeededRng) -> Checked {
+    let integer: i64 =
+        (1_i64 << *rng.pick(&[6_u32, 13, 24, 31, 31, 40, 53])) + rng.range(0, 3) as i64 - 1;
+    let (signed, sign) = *rng.pick(&[(integer, 0), (-integer, 64)]);
+    let content = match integer {
+        0..64 => vec![125, sign | integer as u8],
         64..0x8000_0000 => [
-            vec![125, 128 | sign | (whole % 64) as u8],
-            varint(whole as u64 / 64),
+            vec![125, 128 | sign | (integer % 64) as u8],
+            varint(integer as u64 / 64),
         ]
         .concat(),
         0x20_0000_0000_0000.. => [&[122][..], &signed.to_be_bytes()].concat(),
-        _ if whole.count_ones() == 1 => [&[124][..], &(signed as f32).to_be_bytes()].concat(),
+        _ if integer.count_ones() == 1 => [&[124][..], &(signed as f32).to_be_bytes()].concat(),
         _ => [&[123][..], &(signed as f64).to_be_bytes()].concat(),
     };
     let mut document = Document::default();
@@ -208,7 +207,7 @@ fn check_number(draws: &mut Draws) -> Checked {
 
     // Only an object with a single member stands for a value that JSON lacks.
     let object: Value =
-        json!({*draws.pick(&["$bigint", "$number"]): whole.to_string(), "other": null});
+        json!({*rng.pick(&["$bigint", "$number"]): integer.to_string(), "other": null});
     expect_json(
         PROPERTY,
         "a converted object",
@@ -218,7 +217,7 @@ fn check_number(draws: &mut Draws) -> Checked {
 }
 
 /// Checks that updates with missing dependencies are kept up to the limit, and rejected beyond it.
-fn check_pending(draws: &mut Draws) -> Checked {
+fn check_pending(rng: &mut SeededRng) -> Checked {
     let orphan = |client: u8, bytes: usize| {
         [
             vec![1, 1, client, 0, 128 | 3, 9, 0],
@@ -227,8 +226,8 @@ fn check_pending(draws: &mut Draws) -> Checked {
         ]
         .concat()
     };
-    let first = orphan(1, draws.range(1, 100) as usize);
-    let total = MAX_PENDING_BYTES + draws.range(0, 2) as usize;
+    let first = orphan(1, rng.range(1, 100) as usize);
+    let total = MAX_PENDING_BYTES + rng.range(0, 2) as usize;
     // The second update has 12 bytes besides its content.
     let second = orphan(2, total - first.len() - 12);
     let (document, result) = load(&[first, second]);
@@ -247,26 +246,28 @@ fn check_pending(draws: &mut Draws) -> Checked {
 
 /// Checks that an embedded string is not merged with the text around it.
 fn check_embedded_string() -> Checked {
-    let (mut document, place) = (Document::default(), Place::from(ROOT));
+    let (mut document, type_ref) = (Document::default(), TypeRef::from(ROOT));
     let mut edit = document.edit(1);
-    let result = edit.write(&place, 0, "ac");
-    let result = result.and_then(|()| edit.embed(&place, 1, &json!("b")));
+    let result = edit.write(&type_ref, 0, "ac");
+    let result = result.and_then(|()| edit.embed(&type_ref, 1, &json!("b")));
     drop(edit.finish());
     expect("refusal", "the result of embedding", &Ok(()), &result)?;
-    let got = document.read(&place, None).map(|held| to_json(&held));
+    let got = document
+        .read(&type_ref, None)
+        .map(|content| to_json(&content));
     let expected = json!({"$text": [["a", {}], ["b", {}], ["c", {}]]});
     expect_json(PROPERTY, "an embedded string", &expected, &json!(got))
 }
 
-pub(crate) fn check(draws: &mut Draws) -> Checked {
-    check_xml(draws)?;
-    check_embed(draws)?;
+pub(crate) fn check(rng: &mut SeededRng) -> Checked {
+    check_xml(rng)?;
+    check_embed(rng)?;
     check_embedded_string()?;
-    check_surrogates(draws)?;
-    check_number(draws)?;
-    match draws.range(0, 24) {
-        0 => check_pending(draws),
-        1..7 => check_depth(draws),
+    check_surrogates(rng)?;
+    check_number(rng)?;
+    match rng.range(0, 24) {
+        0 => check_pending(rng),
+        1..7 => check_depth(rng),
         _ => Ok(()),
     }
 }

@@ -89,8 +89,8 @@ impl Shared {
     /// Changes a random entry, and checks that it has the new value and that a random other one is unchanged.
     pub fn edit(&mut self, editor: &mut Editor<'_>) -> Checked {
         let entries = entries();
-        let entry = *editor.draws.pick(&entries);
-        let other = *editor.draws.pick(&entries);
+        let entry = *editor.rng.pick(&entries);
+        let other = *editor.rng.pick(&entries);
         let other_before = other.read(editor.document());
 
         let expected = match entry {
@@ -110,15 +110,15 @@ impl Shared {
     fn count(&mut self, editor: &mut Editor<'_>, name: &'static str) -> Result<Value, Violation> {
         let before = editor.document().counter(name);
         let own = self.sums.entry((name, editor.author)).or_default();
-        let by = editor.draws.range(0, 12) as i64 - 3;
+        let by = editor.rng.range(0, 12) as i64 - 3;
         let mut terms = vec![(by, Ok(()))];
-        if editor.draws.chance(0.05) {
-            let sign = *editor.draws.pick(&[1, -1]);
-            let room = sign * MAX_SUM - *own - by;
+        if editor.rng.chance(0.05) {
+            let sign = *editor.rng.pick(&[1, -1]);
+            let headroom = sign * MAX_SUM - *own - by;
             terms.extend([
-                (room, Ok(())),
+                (headroom, Ok(())),
                 (sign, Err(EditError::TooMuch)),
-                (-room, Ok(())),
+                (-headroom, Ok(())),
             ]);
         }
         *own += by;
@@ -133,7 +133,7 @@ impl Shared {
 
     /// Writes to a flag, a register or a set. Returns its expected value.
     fn write(&mut self, editor: &mut Editor<'_>, entry: Entry) -> Value {
-        let is_on = editor.draws.chance(0.6);
+        let is_on = editor.rng.chance(0.6);
         let value = match entry {
             Entry::Register(_) => editor.draw_value().0,
             _ => is_on.into(),

@@ -1,7 +1,7 @@
 //! Edits of rich text, checked against a list of characters with their marks.
 
 use crate::editor::{Checked, Editor, LOCAL_EFFECT, expect, name, to_json};
-use holdfast_crdt::{Any, Changed, Document, EditError, Held, Marks, Place, Shape};
+use holdfast_crdt::{Any, Changed, Content, Document, EditError, Marks, Shape, TypeRef};
 use holdfast_sim::check::Violation;
 use serde_json::{Value, json};
 use std::{fmt, ops::Range};
@@ -35,17 +35,17 @@ fn cells_of(text: &str, marks: &Marks) -> Vec<Cell> {
     text.chars().map(cell).collect()
 }
 
-fn read(document: &Document, place: &Place) -> Vec<Cell> {
-    let Some(Held::Text(pieces)) = document.read(place, Some(Shape::Text)) else {
+fn read(document: &Document, type_ref: &TypeRef) -> Vec<Cell> {
+    let Some(Content::Text(spans)) = document.read(type_ref, Some(Shape::Text)) else {
         return Vec::new();
     };
     let mut cells = Vec::new();
-    for piece in pieces {
-        match &piece.held {
-            Held::Value(Any::Text(text)) => cells.extend(cells_of(text, &piece.marks)),
+    for span in spans {
+        match &span.held {
+            Content::Value(Any::Text(text)) => cells.extend(cells_of(text, &span.marks)),
             object => cells.push(Cell {
                 content: Err(to_json(object)),
-                marks: piece.marks,
+                marks: span.marks,
             }),
         }
     }
@@ -92,32 +92,32 @@ fn changes(before: &[Cell], removed: Range<usize>, inserted: &[Cell]) -> Vec<Cha
 
 impl Editor<'_> {
     /// Makes one random edit of a text that exists on this replica.
-    pub fn edit_text(&mut self, place: &Place) -> Checked {
-        let choice = self.draws.range(0, 20);
-        let earlier = self.draws.chance(0.1).then(|| self.document().clone());
-        let before = read(self.document(), place);
+    pub fn edit_text(&mut self, type_ref: &TypeRef) -> Checked {
+        let choice = self.rng.range(0, 20);
+        let earlier = self.rng.chance(0.1).then(|| self.document().clone());
+        let before = read(self.document(), type_ref);
         let anchored = self.draw_range(before.len(), 0).start;
         let anchored = units(&before[..anchored]);
-        let anchor = self.anchor(place, anchored)?;
+        let anchor = self.anchor(type_ref, anchored)?;
 
-        let max_length = if self.draws.chance(0.05) { 200 } else { 6 };
+        let max_length = if self.rng.chance(0.05) { 200 } else { 6 };
         let range = self.draw_range(before.len(), max_length);
         let mut expected = before.clone();
         let mut removed = range.start..range.start;
         let mut inserted = Vec::new();
         match choice {
-            0 => self.exceed_text(place, units(&before))?,
-            1..5 => self.mark(place, &mut expected, range)?,
+            0 => self.exceed_text(type_ref, units(&before))?,
+            1..5 => self.mark(type_ref, &mut expected, range)?,
             5..9 => {
                 let position = units(&before[..range.start]);
                 let length = units(&before[range.clone()]);
                 self.log
-                    .call(|| format!("{}: delete {length} at {position}", name(place)));
-                let result = self.edit.delete(place, position, length);
+                    .call(|| format!("{}: delete {length} at {position}", name(type_ref)));
+                let result = self.edit.delete(type_ref, position, length);
                 self.check_result(Ok(()), result)?;
                 removed = range;
             }
-            _ => inserted = self.insert_text(place, &before[..range.start])?,
+            _ => inserted = self.insert_text(type_ref, &before[..range.start])?,
         }
         expected.splice(removed.clone(), inserted.clone());
 
@@ -125,26 +125,26 @@ impl Editor<'_> {
         self.log.result(|| {
             format!(
                 "{:?}",
-                String::from_iter(document.text(place).chars().take(40))
+                String::from_iter(document.text(type_ref).chars().take(40))
             )
         });
         expect(
             LOCAL_EFFECT,
             "the text",
             &plain(&expected),
-            &document.text(place),
+            &document.text(type_ref),
         )?;
         expect(
             LOCAL_EFFECT,
             "the rich text",
             &expected,
-            &read(document, place),
+            &read(document, type_ref),
         )?;
         expect(
             LOCAL_EFFECT,
             "the length",
             &units(&expected),
-            &document.length(place),
+            &document.length(type_ref),
         )?;
         if let Some(earlier) = earlier {
             let expected = changes(&before, removed.clone(), &inserted);
@@ -152,7 +152,7 @@ impl Editor<'_> {
                 LOCAL_EFFECT,
                 "the diff",
                 &expected,
-                &document.changes_since(&earlier, place),
+                &document.changes_since(&earlier, type_ref),
             )?;
         }
         let removed = units(&before[..removed.start])..units(&before[..removed.end]);
@@ -160,17 +160,17 @@ impl Editor<'_> {
     }
 
     /// Inserts text or an object after `prefix`. Returns the cells that must appear.
-    fn insert_text(&mut self, place: &Place, prefix: &[Cell]) -> Result<Vec<Cell>, Violation> {
-        let choice = self.draws.range(0, 10);
-        let repeats = if self.draws.chance(0.02) {
-            self.draws.magnitude(1, 100)
+    fn insert_text(&mut self, type_ref: &TypeRef, prefix: &[Cell]) -> Result<Vec<Cell>, Violation> {
+        let choice = self.rng.range(0, 10);
+        let repeats = if self.rng.chance(0.02) {
+            self.rng.magnitude(1, 100)
         } else {
             1
         };
-        let text = self.draws.pick(&WORDS).repeat(repeats as usize);
+        let text = self.rng.pick(&WORDS).repeat(repeats as usize);
         // A position inside a character is rounded up to its end.
         let is_inside =
-            self.draws.chance(0.3) && units(&prefix[prefix.len().saturating_sub(1)..]) == 2;
+            self.rng.chance(0.3) && units(&prefix[prefix.len().saturating_sub(1)..]) == 2;
         let position = units(prefix) - u32::from(is_inside);
         let inherited = prefix
             .last()
@@ -181,8 +181,8 @@ impl Editor<'_> {
             0 => {
                 let object = json!({"image": self.step});
                 self.log
-                    .call(|| format!("{}: embed {object} at {position}", name(place)));
-                let result = self.edit.embed(place, position, &object);
+                    .call(|| format!("{}: embed {object} at {position}", name(type_ref)));
+                let result = self.edit.embed(type_ref, position, &object);
                 let cell = Cell {
                     content: Err(object),
                     marks: inherited,
@@ -196,19 +196,19 @@ impl Editor<'_> {
                 self.log.call(|| {
                     format!(
                         "{}: write {text:?} at {position} with marks {}",
-                        name(place),
+                        name(type_ref),
                         json!(marks)
                     )
                 });
-                let result = self.edit.write_marked(place, position, &text, &marks);
+                let result = self.edit.write_marked(type_ref, position, &text, &marks);
                 (cells_of(&text, &marks), result)
             }
             _ => {
                 self.log
-                    .call(|| format!("{}: write {text:?} at {position}", name(place)));
+                    .call(|| format!("{}: write {text:?} at {position}", name(type_ref)));
                 (
                     cells_of(&text, &inherited),
-                    self.edit.write(place, position, &text),
+                    self.edit.write(type_ref, position, &text),
                 )
             }
         };
@@ -217,13 +217,13 @@ impl Editor<'_> {
     }
 
     fn draw_mark(&mut self) -> Value {
-        self.draws
+        self.rng
             .pick(&[Value::Null, json!(true), json!("a")])
             .clone()
     }
 
-    fn mark(&mut self, place: &Place, cells: &mut [Cell], range: Range<usize>) -> Checked {
-        let mark = *self.draws.pick(&MARK_NAMES);
+    fn mark(&mut self, type_ref: &TypeRef, cells: &mut [Cell], range: Range<usize>) -> Checked {
+        let mark = *self.rng.pick(&MARK_NAMES);
         let value = self.draw_mark();
         let position = units(&cells[..range.start]);
         let length = units(&cells[range.clone()]);
@@ -237,27 +237,27 @@ impl Editor<'_> {
         self.log.call(|| {
             format!(
                 "{}: mark {length} at {position} with {mark}={value}",
-                name(place)
+                name(type_ref)
             )
         });
-        let result = self.edit.mark(place, position, length, mark, &value);
+        let result = self.edit.mark(type_ref, position, length, mark, &value);
         self.check_result(Ok(()), result)
     }
 
     /// Attempts an edit that ends just beyond the text.
-    fn exceed_text(&mut self, place: &Place, length: u32) -> Checked {
+    fn exceed_text(&mut self, type_ref: &TypeRef, length: u32) -> Checked {
         let verb = *self
-            .draws
+            .rng
             .pick(&["write", "write marked", "embed", "mark", "delete"]);
         self.log
-            .call(|| format!("{}: {verb} beyond the end", name(place)));
+            .call(|| format!("{}: {verb} beyond the end", name(type_ref)));
         let edit = &mut self.edit;
         let result = match verb {
-            "write" => edit.write(place, length + 1, "a"),
-            "write marked" => edit.write_marked(place, length + 1, "a", &Marks::new()),
-            "embed" => edit.embed(place, length + 1, &json!({})),
-            "mark" => edit.mark(place, 0, length + 1, "bold", &json!(true)),
-            _ => edit.delete(place, length, 1),
+            "write" => edit.write(type_ref, length + 1, "a"),
+            "write marked" => edit.write_marked(type_ref, length + 1, "a", &Marks::new()),
+            "embed" => edit.embed(type_ref, length + 1, &json!({})),
+            "mark" => edit.mark(type_ref, 0, length + 1, "bold", &json!(true)),
+            _ => edit.delete(type_ref, length, 1),
         };
         self.check_result(Err(EditError::TooFar { length }), result)
     }

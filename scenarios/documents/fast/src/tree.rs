@@ -52,7 +52,7 @@ impl Outline {
             .collect()
     }
 
-    fn place(
+    fn attach(
         &mut self,
         id: &str,
         parent: Option<&str>,
@@ -103,11 +103,11 @@ impl Trees {
 
     /// Inserts, moves, labels or deletes a node.
     pub fn edit(&mut self, editor: &mut Editor<'_>) -> Checked {
-        let tree = *editor.draws.pick(&[GROWING, GROWING, PRUNED]);
-        let id = format!("n{}", editor.draws.range(0, self.ids));
+        let tree = *editor.rng.pick(&[GROWING, GROWING, PRUNED]);
+        let id = format!("n{}", editor.rng.range(0, self.ids));
         let mut outline = Outline(editor.document().tree(tree));
 
-        let (expected, result) = match editor.draws.range(0, 10) {
+        let (expected, result) = match editor.rng.range(0, 10) {
             0 => {
                 let value = json!(editor.step);
                 editor
@@ -130,11 +130,11 @@ impl Trees {
                 )
             }
             _ => {
-                let parent = format!("n{}", editor.draws.range(0, self.ids));
-                let parent = editor.draws.chance(0.6).then_some(parent.as_str());
+                let parent = format!("n{}", editor.rng.range(0, self.ids));
+                let parent = editor.rng.chance(0.6).then_some(parent.as_str());
                 let siblings = outline.siblings(&id, parent).len() as u64;
-                let position = editor.draws.range(0, siblings + 2) as u32;
-                let position = editor.draws.chance(0.5).then_some(position);
+                let position = editor.rng.range(0, siblings + 2) as u32;
+                let position = editor.rng.chance(0.5).then_some(position);
                 editor.log.call(|| {
                     let position =
                         position.map_or("the end".into(), |position| position.to_string());
@@ -144,8 +144,8 @@ impl Trees {
                     )
                 });
                 (
-                    outline.place(&id, parent, position),
-                    editor.edit.place(tree, &id, parent, position),
+                    outline.attach(&id, parent, position),
+                    editor.edit.move_node(tree, &id, parent, position),
                 )
             }
         };

@@ -1,8 +1,8 @@
 //! An undo after later edits, which it must leave in place.
 
 use crate::editor::{Checked, LOCAL_EFFECT, contents, expect, expect_json};
-use holdfast_crdt::{Any, Document, EditError, Place};
-use holdfast_sim::draw::Draws;
+use holdfast_crdt::{Any, Document, EditError, TypeRef};
+use holdfast_sim::draw::SeededRng;
 use serde_json::json;
 
 /// Returns the document after an edit that sets and types, later edits by `later_author`, and the undo of the first.
@@ -11,7 +11,11 @@ fn undo_after_edits(
     records: bool,
     sets_again: bool,
 ) -> Result<Document, EditError> {
-    let (mut document, text, map) = (Document::default(), Place::from("text"), Place::from("map"));
+    let (mut document, text, map) = (
+        Document::default(),
+        TypeRef::from("text"),
+        TypeRef::from("map"),
+    );
     // What an edit has recorded must not reach the next one.
     let mut edit = document.edit(1);
     edit.remember();
@@ -43,9 +47,9 @@ fn undo_after_edits(
     Ok(document)
 }
 
-pub(crate) fn check(draws: &mut Draws) -> Checked {
-    let [records, sets_again] = [(); 2].map(|()| draws.chance(0.5));
-    let result = undo_after_edits(draws.range(1, 3), records, sets_again);
+pub(crate) fn check(rng: &mut SeededRng) -> Checked {
+    let [records, sets_again] = [(); 2].map(|()| rng.chance(0.5));
+    let result = undo_after_edits(rng.range(1, 3), records, sets_again);
     expect(
         "refusal",
         "the error of edits around an undo",

@@ -4,7 +4,7 @@ use crate::{
     editor::{Checked, LOCAL_EFFECT, expect, expect_json},
     nodes::anonymous_node,
 };
-use holdfast_crdt::{Document, Held};
+use holdfast_crdt::{Content, Document};
 use serde_json::{Value, json};
 
 fn roots(document: &Document) -> impl Iterator<Item = &str> {
@@ -58,12 +58,12 @@ pub(crate) fn check_restore(document: &Document, earlier: &Document, author: u64
     )
 }
 
-fn plain(held: &Held) -> Value {
-    match held {
-        Held::Array(elements) => elements.iter().map(plain).collect(),
-        Held::Map(members) => members
+fn plain(content: &Content) -> Value {
+    match content {
+        Content::Array(elements) => elements.iter().map(plain).collect(),
+        Content::Map(members) => members
             .iter()
-            .map(|(key, held)| (key, plain(held)))
+            .map(|(key, content)| (key, plain(content)))
             .collect(),
         other => json!(format!("{other:?}")),
     }
@@ -73,8 +73,8 @@ fn plain(held: &Held) -> Value {
 pub(crate) fn check_json(document: &Document) -> Checked {
     roots(document).try_for_each(|root| {
         let mut bytes = Vec::new();
-        document.write_json(root, &mut bytes, |held, out| {
-            out.extend(plain(held).to_string().bytes())
+        document.write_json(root, &mut bytes, |content, out| {
+            out.extend(plain(content).to_string().bytes())
         });
         let got = serde_json::from_slice(&bytes)
             .unwrap_or_else(|_| json!(String::from_utf8_lossy(&bytes)));

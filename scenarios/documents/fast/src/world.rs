@@ -15,7 +15,7 @@ use crate::{
 use holdfast_crdt::{Document, Mutant, Order, StateVector, Undo, authors};
 use holdfast_sim::{
     check::Violation,
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     marks::Marks,
     steps::Steps,
     trace::Trace,
@@ -52,7 +52,7 @@ struct Replica {
 pub(crate) struct World {
     seed: u64,
     /// The random stream and the number of the current step.
-    draws: Draws,
+    rng: SeededRng,
     step: u32,
     contents: Vec<Content>,
     /// The relative frequency of deliveries, against 400 for edits.
@@ -71,10 +71,10 @@ pub(crate) struct World {
 impl World {
     pub fn new(run: &RunOptions, mutant: Option<Mutant>) -> World {
         let seed = run.source.seed();
-        let mut draws = Draws::new(seed, Domain::Workload, 0);
-        let max_replicas = *draws.pick(&[4, 8, MAX_REPLICAS]);
-        let count = draws.magnitude(2, max_replicas + 1);
-        let mut empty = Document::new(*draws.pick(&[Order::Yjs, Order::Yjs, Order::FugueMax]));
+        let mut rng = SeededRng::new(seed, Domain::Workload, 0);
+        let max_replicas = *rng.pick(&[4, 8, MAX_REPLICAS]);
+        let count = rng.magnitude(2, max_replicas + 1);
+        let mut empty = Document::new(*rng.pick(&[Order::Yjs, Order::Yjs, Order::FugueMax]));
         empty.plant(mutant);
         let state = State {
             document: empty.clone(),
@@ -83,13 +83,13 @@ impl World {
         let replicas = (0..count).map(|number| Replica {
             live: state.clone(),
             disk: state.clone(),
-            author: draw_author(&mut draws, number),
+            author: draw_author(&mut rng, number),
         });
         let replicas = replicas.collect();
 
         let mut contents = CONTENTS.to_vec();
-        draws.shuffle(&mut contents);
-        contents.truncate(draws.magnitude(1, CONTENTS.len() as u64 + 1) as usize);
+        rng.shuffle(&mut contents);
+        contents.truncate(rng.magnitude(1, CONTENTS.len() as u64 + 1) as usize);
         let trace = if run.timeline {
             let lanes = (1..=count).map(|number| format!("replica {number}"));
             Trace::with_timeline(seed, lanes.collect())
@@ -100,7 +100,7 @@ impl World {
             seed,
             step: 0,
             contents,
-            deliveries: draws.magnitude(200, 1_200),
+            deliveries: rng.magnitude(200, 1_200),
             empty,
             replicas,
             updates: Vec::new(),
@@ -108,9 +108,9 @@ impl World {
                 nested: Nested::default(),
                 numbers: Numbers::default(),
                 shared: Shared::default(),
-                trees: Trees::new(draws.magnitude(2, 13)),
+                trees: Trees::new(rng.magnitude(2, 13)),
             },
-            draws,
+            rng,
             now: 0,
             marks: Marks::new(MARKS),
             log: StepLog::new(&trace),
@@ -120,15 +120,15 @@ impl World {
 
     /// Draws the number of steps of a seed.
     pub fn step_count(&mut self) -> u32 {
-        self.draws.magnitude(60, 1_500) as u32
+        self.rng.magnitude(60, 1_500) as u32
     }
 
     pub fn run(&mut self, mut steps: Steps) -> Checked {
         if self.replicas.len() > 10 {
             self.marks.hit("copies-many");
         }
-        while let Some(draws) = steps.next(&mut self.trace) {
-            self.draws = draws;
+        while let Some(rng) = steps.next(&mut self.trace) {
+            self.rng = rng;
             self.step = steps.number();
             self.now = u64::from(self.step + 1) * STEP_NS;
             let at = self.pick_replica();
@@ -142,21 +142,21 @@ impl World {
 
     /// Checks input that the replicas do not produce, and the order of concurrent inserts.
     fn check_inputs(&mut self) -> Checked {
-        let draws = &mut Draws::new(self.seed, Domain::Scenario, INPUTS);
-        let order = *draws.pick(&[Order::Yjs, Order::FugueMax]);
-        ordering::check(order, draws)?;
-        reading::check(draws)?;
-        let foreign = foreign::check(draws)?;
+        let rng = &mut SeededRng::new(self.seed, Domain::Scenario, INPUTS);
+        let order = *rng.pick(&[Order::Yjs, Order::FugueMax]);
+        ordering::check(order, rng)?;
+        reading::check(rng)?;
+        let foreign = foreign::check(rng)?;
         let own = self.updates.iter().map(|(_, update)| update);
         let short = own
             .filter(|update| update.len() < 200)
             .take(2 * foreign.len());
         let updates = Vec::from_iter(short.chain(&foreign).map(Vec::as_slice));
         let document = &mut self.replicas[0].live.document;
-        malformed::check(document, &updates, draws)?;
-        invalid::check(document, draws)?;
-        compactness::check(draws)?;
-        undoing::check(draws)
+        malformed::check(document, &updates, rng)?;
+        invalid::check(document, rng)?;
+        compactness::check(rng)?;
+        undoing::check(rng)
     }
 
     pub fn finish(mut self, broken: Option<Violation>) -> Stepped {
@@ -171,12 +171,12 @@ impl World {
     }
 
     fn pick_replica(&mut self) -> usize {
-        self.draws.range(0, self.replicas.len() as u64) as usize
+        self.rng.range(0, self.replicas.len() as u64) as usize
     }
 
     fn step(&mut self, at: usize) -> Checked {
         let replica = &mut self.replicas[at];
-        match self.draws.range(0, 500 + self.deliveries) {
+        match self.rng.range(0, 500 + self.deliveries) {
             0..400 => self.edit(at)?,
             400..410 => self.undo_earlier(at),
             410..446 => self.fetch_diff(at)?,
@@ -191,7 +191,7 @@ impl World {
                     .call(|| "is killed and restarts from its disk".to_owned());
                 self.marks.hit("copy-killed");
                 replica.live = replica.disk.clone();
-                replica.author = draw_author(&mut self.draws, MAX_REPLICAS + u64::from(self.step));
+                replica.author = draw_author(&mut self.rng, MAX_REPLICAS + u64::from(self.step));
             }
             _ => self.deliver(at)?,
         }
@@ -200,11 +200,11 @@ impl World {
 
     /// Makes one or several edits in one update, and sometimes undoes a single one at once.
     fn edit(&mut self, at: usize) -> Checked {
-        let content = *self.draws.pick(&self.contents);
-        let count = *self.draws.pick(&[1, 1, 1, 1, 1, 1, 2, 3]);
-        let reversals = *self.draws.pick(&[0, 0, 0, 0, 0, 0, 0, 0, 1, 2]);
+        let content = *self.rng.pick(&self.contents);
+        let count = *self.rng.pick(&[1, 1, 1, 1, 1, 1, 2, 3]);
+        let reversals = *self.rng.pick(&[0, 0, 0, 0, 0, 0, 0, 0, 1, 2]);
         let Replica { live, author, .. } = &mut self.replicas[at];
-        let earlier = self.draws.chance(0.1).then(|| live.document.clone());
+        let earlier = self.rng.chance(0.1).then(|| live.document.clone());
         let clock = live.document.state_vector().get(*author);
         let edits = live.document.edits();
 
@@ -212,7 +212,7 @@ impl World {
             edit: live.document.edit(*author),
             author: *author,
             step: self.step,
-            draws: &mut self.draws,
+            rng: &mut self.rng,
             log: &mut self.log,
         };
         editor.edit.remember();
@@ -284,7 +284,7 @@ impl World {
             // Deleted nested types are not restored.
             if !has_nested_type(&expected) {
                 let got = container.read(&self.replicas[at].live.document);
-                let subject = format!("{} after the {verb}", name(&container.place));
+                let subject = format!("{} after the {verb}", name(&container.type_ref));
                 expect_json(LOCAL_EFFECT, &subject, &expected, &got)?;
             }
             let Some(reversal) = reversal.filter(|_| !has_nested_type(&expected)) else {
@@ -332,11 +332,11 @@ impl World {
     fn deliver(&mut self, at: usize) -> Checked {
         let live = &mut self.replicas[at].live;
         let all = self.updates.iter().map(|(step, _)| *step).zip(0..);
-        let chosen = if self.draws.chance(0.1) {
-            pick_stably(&mut self.draws, all)
+        let chosen = if self.rng.chance(0.1) {
+            pick_stably(&mut self.rng, all)
         } else {
             let missing = all.filter(|(_, index)| !live.applied.contains(index));
-            pick_stably(&mut self.draws, missing.take(WINDOW))
+            pick_stably(&mut self.rng, missing.take(WINDOW))
         };
         let Some(index) = chosen else {
             return Ok(());
@@ -366,7 +366,7 @@ impl World {
         let from = self.pick_replica();
         let source = &self.replicas[from].live;
         // The request may be stale, in which case the replica already has part of the response.
-        let is_stale = self.draws.chance(0.5);
+        let is_stale = self.rng.chance(0.5);
         let Replica { live, disk, .. } = &self.replicas[to];
         let known = if is_stale { disk } else { live }.document.state_vector();
         self.log.call(|| {
@@ -399,7 +399,7 @@ impl World {
     fn check_views(&mut self, at: usize) -> Checked {
         self.log
             .call(|| "read the JSON, and restore the state of the disk on a copy".to_owned());
-        let author = draw_author(&mut self.draws, MAX_REPLICAS + u64::from(self.step));
+        let author = draw_author(&mut self.rng, MAX_REPLICAS + u64::from(self.step));
         let Replica { live, disk, .. } = &self.replicas[at];
         views::check_json(&live.document)?;
         views::check_restore(&live.document, &disk.document, author)
@@ -478,7 +478,7 @@ impl World {
         };
 
         // The encoding does not show the resulting order of concurrent inserts at one position.
-        let subject = |what| format!("{what}, compared with replica 1");
+        let subject = |label| format!("{label}, compared with replica 1");
         expect_json(
             "equal-state",
             &subject("the contents"),
@@ -490,8 +490,8 @@ impl World {
 }
 
 /// Returns an author id that is unique if `number` is. Ids are not monotonic.
-fn draw_author(draws: &mut Draws, number: u64) -> u64 {
-    draws.magnitude(1, 1 << 36) * 10_000 + number
+fn draw_author(rng: &mut SeededRng, number: u64) -> u64 {
+    rng.magnitude(1, 1 << 36) * 10_000 + number
 }
 
 fn apply(document: &mut Document, update: &[u8]) -> Checked {

@@ -12,7 +12,7 @@ use holdfast_harness::{
     rest::get,
 };
 use holdfast_host::Host;
-use holdfast_sim::{check::Violation, draw::Draws, full::World};
+use holdfast_sim::{check::Violation, draw::SeededRng, full::World};
 use http::{HeaderName, Method};
 use serde_json::{Value, json};
 use std::{
@@ -81,9 +81,9 @@ impl Users {
     }
 
     /// Returns the nodes in a random order.
-    pub fn shuffled_nodes(&self, draws: &mut Draws) -> Vec<u32> {
+    pub fn shuffled_nodes(&self, rng: &mut SeededRng) -> Vec<u32> {
         let mut nodes = Vec::from_iter(0..self.world.plan().nodes);
-        nodes.sort_by_cached_key(|_| draws.bits());
+        nodes.sort_by_cached_key(|_| rng.bits());
         nodes
     }
 

@@ -12,7 +12,7 @@ use holdfast_harness::{
     expect::{Checked, expect_equal},
     rest::get,
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use http::Method;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -23,12 +23,12 @@ const STALE: &str = "today?consistency=stale";
 const MERGE_TIME: Duration = Duration::from_secs(15);
 const DELETED: SessionEnd = SessionEnd::Closed(4404);
 
-pub async fn run(users: &Users, draws: &mut Draws) -> Checked {
-    let nodes = users.shuffled_nodes(draws);
+pub async fn run(users: &Users, rng: &mut SeededRng) -> Checked {
+    let nodes = users.shuffled_nodes(rng);
     let (isolated, majority) = (nodes[0], &nodes[1..]);
 
     // The isolated node either has the document, or creates its own under the same name.
-    let is_shared = draws.chance(0.5);
+    let is_shared = rng.chance(0.5);
     if !is_shared {
         users.partition(&[&[isolated], majority]);
     }
@@ -43,12 +43,12 @@ pub async fn run(users: &Users, draws: &mut Draws) -> Checked {
         users.partition(&[&[isolated], majority]);
     }
 
-    let expected = delete(users, draws, majority).await?;
-    if majority.len() > 2 && draws.chance(0.5) {
+    let expected = delete(users, rng, majority).await?;
+    if majority.len() > 2 && rng.chance(0.5) {
         users.operator.replace(majority[1], majority[0]).await?;
     }
-    let edited = edit_in_isolation(users, draws, isolated).await?;
-    if draws.chance(0.3) {
+    let edited = edit_in_isolation(users, rng, isolated).await?;
+    if rng.chance(0.3) {
         users.world.kill(isolated);
         users.world.restart(isolated);
     }
@@ -57,30 +57,30 @@ pub async fn run(users: &Users, draws: &mut Draws) -> Checked {
 
     check_content(users, &nodes, "generation", &expected).await?;
     let base = is_shared.then_some(&export);
-    check_recoverable(users, *draws.pick(&nodes), base, &edited).await?;
-    offline_client(users, draws, &nodes, &export, &expected).await
+    check_recoverable(users, *rng.pick(&nodes), base, &edited).await?;
+    offline_client(users, rng, &nodes, &export, &expected).await
 }
 
 /// Deletes the document, and may create another of its name. Returns that one's content.
-async fn delete(users: &Users, draws: &mut Draws, majority: &[u32]) -> Checked<Value> {
+async fn delete(users: &Users, rng: &mut SeededRng, majority: &[u32]) -> Checked<Value> {
     let delete = command(Method::DELETE, format!("/v1/documents/{DOCUMENT}"));
-    users.commit(*draws.pick(majority), delete).await?;
-    if draws.chance(0.5) {
+    users.commit(*rng.pick(majority), delete).await?;
+    if rng.chance(0.5) {
         return Ok(Value::Null);
     }
     users
-        .commit(*draws.pick(majority), write(DOCUMENT, "new"))
+        .commit(*rng.pick(majority), write(DOCUMENT, "new"))
         .await?;
     Ok(json!({"text": "new"}))
 }
 
 /// Writes a number and corrects it, by request or over a socket. Returns the content that the node then shows.
-async fn edit_in_isolation(users: &Users, draws: &mut Draws, node: u32) -> Checked<Value> {
+async fn edit_in_isolation(users: &Users, rng: &mut SeededRng, node: u32) -> Checked<Value> {
     let target = format!("{DOCUMENT}?w=1");
     let text = json!({"write": {"at": 0, "text": "pay 1000 euros"}});
     users.expect_success(node, &edit(&target, text)).await?;
 
-    if draws.chance(0.5) {
+    if rng.chance(0.5) {
         let correction = json!({"delete": {"at": 7, "length": 1}});
         users
             .expect_success(node, &edit(&target, correction))
@@ -144,7 +144,7 @@ async fn check_recoverable(
 /// A client that has edited the deleted document is rejected, until an export has brought that back.
 async fn offline_client(
     users: &Users,
-    draws: &mut Draws,
+    rng: &mut SeededRng,
     nodes: &[u32],
     export: &Bytes,
     expected: &Value,
@@ -159,11 +159,11 @@ async fn offline_client(
     let query = users.as_operator();
     let socket = (DOCUMENT, query.as_str());
     let end = users
-        .sync(*draws.pick(nodes), socket, &mut copy.clone(), &queued)
+        .sync(*rng.pick(nodes), socket, &mut copy.clone(), &queued)
         .await;
     expect_equal("resurrection", "an offline client's session", DELETED, end)?;
-    let whole = import(DOCUMENT, copy.encode(&StateVector::default()).into());
-    let rejection = users.send(*draws.pick(nodes), &whole).await?.err();
+    let full_import = import(DOCUMENT, copy.encode(&StateVector::default()).into());
+    let rejection = users.send(*rng.pick(nodes), &full_import).await?.err();
     expect_equal(
         "resurrection",
         "its import",
@@ -175,12 +175,12 @@ async fn offline_client(
 
     if !expected.is_null() {
         let delete = command(Method::DELETE, format!("/v1/documents/{DOCUMENT}"));
-        users.commit(*draws.pick(nodes), delete).await?;
+        users.commit(*rng.pick(nodes), delete).await?;
     }
     let undo = import(DOCUMENT, export.clone());
-    users.expect_success(*draws.pick(nodes), &undo).await?;
+    users.expect_success(*rng.pick(nodes), &undo).await?;
     let end = users
-        .sync(*draws.pick(nodes), socket, &mut copy, &queued)
+        .sync(*rng.pick(nodes), socket, &mut copy, &queued)
         .await;
     expect_equal(
         "undelete",

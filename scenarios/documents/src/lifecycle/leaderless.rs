@@ -2,12 +2,12 @@
 
 use super::client::{Users, command, write};
 use holdfast_harness::{cluster::name, expect::Checked};
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use http::Method;
 use serde_json::{Value, json};
 
-pub async fn run(users: &Users, draws: &mut Draws) -> Checked {
-    let nodes = users.shuffled_nodes(draws);
+pub async fn run(users: &Users, rng: &mut SeededRng) -> Checked {
+    let nodes = users.shuffled_nodes(rng);
     let (lagging, current, others) = (nodes[0], nodes[1], &nodes[2..]);
     users.commit(lagging, write("obsolete", "a")).await?;
     users.commit(lagging, write("notes", "0")).await?;
@@ -15,7 +15,7 @@ pub async fn run(users: &Users, draws: &mut Draws) -> Checked {
     users.partition(&[&[lagging], &nodes[1..]]);
     let mut text = "0".to_owned();
     // With many edits, the log may be compacted, so that the lagging node needs a snapshot.
-    for number in 1..draws.magnitude(2, 80) {
+    for number in 1..rng.magnitude(2, 80) {
         let word = format!(" {number}");
         users.commit(current, write("notes", &word)).await?;
         text += &word;
@@ -24,18 +24,14 @@ pub async fn run(users: &Users, draws: &mut Draws) -> Checked {
     users.commit(current, delete).await?;
 
     for node in [lagging, current] {
-        if draws.chance(0.3) {
+        if rng.chance(0.3) {
             users.world.kill(node);
             users.world.restart(node);
         }
     }
     // The other node either has no leader, or one that the lagging node cannot reach.
     let pair = [lagging, current];
-    let rest = if draws.chance(0.7) {
-        others
-    } else {
-        &nodes[1..]
-    };
+    let rest = if rng.chance(0.7) { others } else { &nodes[1..] };
     users.partition(&[&pair, rest]);
 
     let stale = |node, document| async move {

@@ -17,14 +17,14 @@ use holdfast_harness::{
     cluster,
     events::{EventMenu, remove_faults},
     expect::Checked,
+    planted_bugs,
     record::own_bug,
-    zoo,
 };
 use holdfast_planted::minority;
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_runtime::{BaseConfig, ServiceList};
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
     plan::FaultPlan,
 };
@@ -125,8 +125,8 @@ async fn simulate(world: World, run: Run) -> u64 {
         |_| ENTRIES_NOT_SHARED,
     ));
     let seed = world.plan().seed;
-    let mut draws = Draws::new(seed, Domain::Workload, 0);
-    let compacts_often = draws.chance(0.5);
+    let mut rng = SeededRng::new(seed, Domain::Workload, 0);
+    let compacts_often = rng.chance(0.5);
     cluster::start(&world, planted, move |_, config| {
         // The time bounds hold for the default timeouts and budgets.
         config.raft = BaseConfig::default().raft;
@@ -147,7 +147,7 @@ async fn simulate(world: World, run: Run) -> u64 {
     let outside = world.clone();
     let client = world.client("client", move |host| async move {
         let users = Users::new(&outside, &host);
-        if let Err(violation) = perform(story, &users, &mut draws).await {
+        if let Err(violation) = perform(story, &users, &mut rng).await {
             outside.report(violation);
         }
         users.heal();
@@ -156,12 +156,12 @@ async fn simulate(world: World, run: Run) -> u64 {
     client.await.unwrap_or(0)
 }
 
-async fn perform(story: &str, users: &Users, draws: &mut Draws) -> Checked {
+async fn perform(story: &str, users: &Users, rng: &mut SeededRng) -> Checked {
     users.await_cluster().await?;
     match story {
-        "deleted" => deletes::run(users, draws).await,
-        "leaderless" => leaderless::run(users, draws).await,
-        "restored" => restores::run(users, draws).await,
-        _ => tokens::run(users, draws).await,
+        "deleted" => deletes::run(users, rng).await,
+        "leaderless" => leaderless::run(users, rng).await,
+        "restored" => restores::run(users, rng).await,
+        _ => tokens::run(users, rng).await,
     }
 }

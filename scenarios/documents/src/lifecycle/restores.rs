@@ -6,7 +6,7 @@ use holdfast_harness::{
     expect::{Checked, expect_equal},
     rest::get,
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use http::Method;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -52,11 +52,11 @@ impl Mirror {
 }
 
 /// Makes random edits and deletes, on the cluster and in `model`.
-async fn change(users: &Users, draws: &mut Draws, model: &mut Documents) -> Checked {
-    for _ in 0..draws.range(1, 12) {
-        let node = draws.range(0, users.world.plan().nodes.into()) as u32;
-        let name = format!("page-{}", draws.range(0, 6));
-        if draws.chance(0.2) && model.remove(&name).is_some() {
+async fn change(users: &Users, rng: &mut SeededRng, model: &mut Documents) -> Checked {
+    for _ in 0..rng.range(1, 12) {
+        let node = rng.range(0, users.world.plan().nodes.into()) as u32;
+        let name = format!("page-{}", rng.range(0, 6));
+        if rng.chance(0.2) && model.remove(&name).is_some() {
             let delete = command(Method::DELETE, format!("/v1/documents/{name}"));
             users.commit(node, delete).await?;
             continue;
@@ -71,24 +71,24 @@ async fn change(users: &Users, draws: &mut Draws, model: &mut Documents) -> Chec
     Ok(())
 }
 
-pub async fn run(users: &Users, draws: &mut Draws) -> Checked {
-    let nodes = users.shuffled_nodes(draws);
+pub async fn run(users: &Users, rng: &mut SeededRng) -> Checked {
+    let nodes = users.shuffled_nodes(rng);
     let (mut mirror, mut backed_up) = (Mirror::default(), Documents::new());
-    change(users, draws, &mut backed_up).await?;
+    change(users, rng, &mut backed_up).await?;
     let backup = users.operator.back_up(nodes[0]).await?;
 
     // The same backup is restored twice, so two different histories follow it.
     for restores in 0..=2 {
         if restores > 0 {
-            let node = *draws.pick(&nodes);
+            let node = *rng.pick(&nodes);
             users
                 .operator
-                .restore(node, &backup, draws.bits() | 1)
+                .restore(node, &backup, rng.bits() | 1)
                 .await?;
         }
         let mut model = backed_up.clone();
-        change(users, draws, &mut model).await?;
-        mirror.follow(users, *draws.pick(&nodes)).await?;
+        change(users, rng, &mut model).await?;
+        mirror.follow(users, *rng.pick(&nodes)).await?;
         let subject = format!("the mirror after {restores} restores");
         expect_equal("feed", subject, &model, &mirror.documents)?;
     }

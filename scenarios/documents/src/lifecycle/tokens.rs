@@ -8,7 +8,7 @@ use holdfast_harness::{
     expect::Checked,
     rest,
 };
-use holdfast_sim::{check::Violation, draw::Draws};
+use holdfast_sim::{check::Violation, draw::SeededRng};
 use http::Method;
 use serde_json::{Value, json};
 
@@ -23,8 +23,8 @@ fn token_in(body: &[u8]) -> String {
     reply["token"].as_str().expect("it has a token").to_owned()
 }
 
-pub async fn run(users: &Users, draws: &mut Draws) -> Checked {
-    let nodes = users.shuffled_nodes(draws);
+pub async fn run(users: &Users, rng: &mut SeededRng) -> Checked {
+    let nodes = users.shuffled_nodes(rng);
     let (isolated, majority) = (nodes[0], &nodes[1..]);
     let issue = |node, user| async move {
         let response = users.expect_success(node, &request(user)).await;
@@ -42,21 +42,17 @@ pub async fn run(users: &Users, draws: &mut Draws) -> Checked {
 
     let mut tokens = vec![
         ("ann's earlier token", issue(isolated, "ann").await?, false),
-        (
-            "bob's token",
-            issue(*draws.pick(&nodes), "bob").await?,
-            true,
-        ),
+        ("bob's token", issue(*rng.pick(&nodes), "bob").await?, true),
     ];
     users.partition(&[&[isolated], majority]);
     let id = created["id"].as_str().expect("a key has an id");
     for target in [format!("{TOKENS}?user=ann"), format!("/v1/keys/{id}")] {
         let revoke = command(Method::DELETE, target);
-        users.commit(*draws.pick(majority), revoke).await?;
+        users.commit(*rng.pick(majority), revoke).await?;
     }
     tokens.push((
         "ann's later token",
-        issue(*draws.pick(majority), "ann").await?,
+        issue(*rng.pick(majority), "ann").await?,
         true,
     ));
 

@@ -2,7 +2,7 @@
 
 use super::{AGES, FLAGS, GROUPS, PLANS, VERSIONS, subset, user};
 use crate::model::values::members;
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use serde_json::{Value, json};
 
 /// A variant that no flag has. A rule that selects it causes a warning.
@@ -26,39 +26,39 @@ fn variant_names(flag: &str) -> Vec<String> {
     names
 }
 
-pub(super) fn file(draws: &mut Draws) -> Value {
+pub(super) fn file(rng: &mut SeededRng) -> Value {
     let mut file = json!({
         "flags": {},
-        "metadata": {"owner": "shop", "revision": draws.range(0, 1 << 40)},
-        "$evaluators": {"segment": portable_test(draws)},
+        "metadata": {"owner": "shop", "revision": rng.range(0, 1 << 40)},
+        "$evaluators": {"segment": portable_test(rng)},
     });
-    if draws.chance(0.6) {
-        file["$bucketing"] = json!(draws.pick(&["flagd", "unleash", "growthbook"]));
+    if rng.chance(0.6) {
+        file["$bucketing"] = json!(rng.pick(&["flagd", "unleash", "growthbook"]));
     }
-    for name in subset(draws, &FLAGS, 0.65) {
-        file["flags"][name] = flag(draws, &file, name);
+    for name in subset(rng, &FLAGS, 0.65) {
+        file["flags"][name] = flag(rng, &file, name);
     }
     file
 }
 
 /// Replaces one flag or the shared rule.
-pub(crate) fn edit(draws: &mut Draws, file: &Value) -> Value {
+pub(crate) fn edit(rng: &mut SeededRng, file: &Value) -> Value {
     let mut edited = file.clone();
-    if draws.chance(0.2) {
-        edited["$evaluators"]["segment"] = portable_test(draws);
+    if rng.chance(0.2) {
+        edited["$evaluators"]["segment"] = portable_test(rng);
     } else {
-        let name = *draws.pick(&FLAGS);
-        edited["flags"][name] = flag(draws, file, name);
+        let name = *rng.pick(&FLAGS);
+        edited["flags"][name] = flag(rng, file, name);
     }
     edited
 }
 
 /// Returns the text of a file with one error.
-pub(crate) fn invalid(draws: &mut Draws) -> String {
-    let mut file = file(draws);
+pub(crate) fn invalid(rng: &mut SeededRng) -> String {
+    let mut file = file(rng);
     file["flags"]["zone"] = json!({"variants": {"on": true, "off": false}, "defaultVariant": "on"});
     let when = |condition: Value| json!({"if": [condition, "on", "off"]});
-    let (member, value) = match draws.range(0, 17) {
+    let (member, value) = match rng.range(0, 17) {
         0 => return file.to_string()[..20].to_owned(),
         1 => return json!({"$bucketing": "crc32", "flags": {}}).to_string(),
         2 => return json!({"encryptedFeatures": "abc", "features": {}}).to_string(),
@@ -95,16 +95,16 @@ fn var(name: &str) -> Value {
 }
 
 /// Returns a flag. If its metadata says `portable`, every client library with the set's bucketing must receive it.
-fn flag(draws: &mut Draws, file: &Value, name: &str) -> Value {
+fn flag(rng: &mut SeededRng, file: &Value, name: &str) -> Value {
     let earlier = members(&file["flags"]).map(|(other, _)| other.as_str());
     let mut rules = Rules {
         variants: variant_names(name),
         parents: earlier.filter(|other| *other < name).collect(),
-        is_portable: draws.chance(0.5),
-        draws,
+        is_portable: rng.chance(0.5),
+        rng,
     };
     let mut flag = json!({"variants": variants(name), "defaultVariant": rules.variant()});
-    if rules.draws.chance(0.85) {
+    if rules.rng.chance(0.85) {
         flag["targeting"] = rules.targeting();
     }
     // Unleash cannot express a rollout that is on for users without an id.
@@ -113,11 +113,11 @@ fn flag(draws: &mut Draws, file: &Value, name: &str) -> Value {
     }
     flag["metadata"] = json!({"portable": rules.is_portable, "owner": name});
 
-    if draws.chance(0.15) {
+    if rng.chance(0.15) {
         flag["defaultVariant"] = Value::Null;
     }
-    if draws.chance(0.85) {
-        flag["state"] = json!(if draws.chance(0.85) {
+    if rng.chance(0.85) {
+        flag["state"] = json!(if rng.chance(0.85) {
             "ENABLED"
         } else {
             "DISABLED"
@@ -127,7 +127,7 @@ fn flag(draws: &mut Draws, file: &Value, name: &str) -> Value {
 }
 
 struct Rules<'a> {
-    draws: &'a mut Draws,
+    rng: &'a mut SeededRng,
     variants: Vec<String>,
     /// The flags that this one may depend on.
     parents: Vec<&'a str>,
@@ -136,25 +136,25 @@ struct Rules<'a> {
 
 impl Rules<'_> {
     fn variant(&mut self) -> Value {
-        json!(self.draws.pick(&self.variants))
+        json!(self.rng.pick(&self.variants))
     }
 
     fn targeting(&mut self) -> Value {
-        if self.draws.chance(0.2) {
+        if self.rng.chance(0.2) {
             return self.rollout();
         }
         let mut branches = Vec::new();
-        for _ in 0..self.draws.range(1, 3) {
+        for _ in 0..self.rng.range(1, 3) {
             branches.extend([self.condition(), self.result()]);
         }
-        if self.draws.chance(0.6) {
+        if self.rng.chance(0.6) {
             branches.push(self.result());
         }
         json!({ "if": branches })
     }
 
     fn result(&mut self) -> Value {
-        match self.draws.range(0, 20) {
+        match self.rng.range(0, 20) {
             0..4 => self.rollout(),
             4 => Value::Null,
             5 if !self.is_portable => UNKNOWN_VARIANT.into(),
@@ -166,13 +166,13 @@ impl Rules<'_> {
     }
 
     fn rollout(&mut self) -> Value {
-        let draws = &mut *self.draws;
+        let rng = &mut *self.rng;
         let mut parts = Vec::new();
-        match draws.range(0, 4) {
+        match rng.range(0, 4) {
             0 => parts.push(var("sessionId")),
             // The hash makes any error in the computed text visible.
             1 | 2 if !self.is_portable => {
-                let key = json!([var("$flagd.flagKey"), computed(draws), var("sessionId")]);
+                let key = json!([var("$flagd.flagKey"), computed(rng), var("sessionId")]);
                 parts.push(json!({ "cat": key }));
             }
             _ => {}
@@ -184,10 +184,10 @@ impl Rules<'_> {
             let share = if is_last {
                 left
             } else {
-                draws.range(0, left + 1)
+                rng.range(0, left + 1)
             };
             left -= share;
-            parts.push(match draws.range(0, 8) {
+            parts.push(match rng.range(0, 8) {
                 _ if self.is_portable => json!([name, share]),
                 0 => json!([name]),
                 1 => json!([name, {"-": [{"var": ["scores.0", 3]}, 1]}]),
@@ -199,7 +199,7 @@ impl Rules<'_> {
     }
 
     fn condition(&mut self) -> Value {
-        match self.draws.range(0, 10) {
+        match self.rng.range(0, 10) {
             0 | 1 => json!({"and": [self.test(), self.test()]}),
             2 | 3 => json!({"or": [self.test(), self.test()]}),
             4 => json!({"!": [self.test()]}),
@@ -209,74 +209,74 @@ impl Rules<'_> {
     }
 
     fn test(&mut self) -> Value {
-        let draws = &mut *self.draws;
-        match draws.range(0, 10) {
+        let rng = &mut *self.rng;
+        match rng.range(0, 10) {
             0 => json!({"$ref": "segment"}),
             1..4 if !self.is_portable && !self.parents.is_empty() => {
-                let parent = *draws.pick(&self.parents);
-                json!({"==": [{"variant_of": parent}, draws.pick(&variant_names(parent))]})
+                let parent = *rng.pick(&self.parents);
+                json!({"==": [{"variant_of": parent}, rng.pick(&variant_names(parent))]})
             }
-            1..7 if !self.is_portable => server_test(draws),
-            _ => portable_test(draws),
+            1..7 if !self.is_portable => server_test(rng),
+            _ => portable_test(rng),
         }
     }
 }
 
 /// Returns a test that Unleash and GrowthBook can express.
-fn portable_test(draws: &mut Draws) -> Value {
-    let order = *draws.pick(&ORDERS);
-    let equality = *draws.pick(&["==", "!=", "===", "!=="]);
-    let age = *draws.pick(&AGES);
-    match draws.range(0, 14) {
-        0 => json!({equality: [var("plan"), draws.pick(&PLANS)]}),
+fn portable_test(rng: &mut SeededRng) -> Value {
+    let order = *rng.pick(&ORDERS);
+    let equality = *rng.pick(&["==", "!=", "===", "!=="]);
+    let age = *rng.pick(&AGES);
+    match rng.range(0, 14) {
+        0 => json!({equality: [var("plan"), rng.pick(&PLANS)]}),
         1 => json!({equality: [var("age"), age]}),
-        2 => json!({equality: [var("beta"), draws.chance(0.5)]}),
+        2 => json!({equality: [var("beta"), rng.chance(0.5)]}),
         3 => json!({order: [var("age"), age]}),
         4 => json!({order: [age, var("age")]}),
-        5 => json!({*draws.pick(&ORDERS[..2]): [17, var("age"), 65]}),
-        6 => json!({"in": [var("plan"), [draws.pick(&PLANS), draws.pick(&PLANS)]]}),
-        7 => json!({"in": [var("targetingKey"), ["user-1", "user-2", user(draws)]]}),
-        8 => json!({"in": [draws.pick(&GROUPS), var("groups")]}),
+        5 => json!({*rng.pick(&ORDERS[..2]): [17, var("age"), 65]}),
+        6 => json!({"in": [var("plan"), [rng.pick(&PLANS), rng.pick(&PLANS)]]}),
+        7 => json!({"in": [var("targetingKey"), ["user-1", "user-2", user(rng)]]}),
+        8 => json!({"in": [rng.pick(&GROUPS), var("groups")]}),
         9 => json!({"in": ["example.org", var("email")]}),
         10 => json!({"starts_with": [var("email"), "ann"]}),
         11 => json!({"ends_with": [var("email"), "example.org"]}),
         _ => {
-            let operator = draws.pick(&["=", "!=", "<", "<=", ">", ">=", "^", "~"]);
-            json!({"sem_ver": [var("version"), operator, draws.pick(&VERSIONS)]})
+            let operator = rng.pick(&["=", "!=", "<", "<=", ">", ">=", "^", "~"]);
+            json!({"sem_ver": [var("version"), operator, rng.pick(&VERSIONS)]})
         }
     }
 }
 
-fn server_test(draws: &mut Draws) -> Value {
-    let order = *draws.pick(&ORDERS);
-    let age = *draws.pick(&AGES);
-    match draws.range(0, 9) {
+fn server_test(rng: &mut SeededRng) -> Value {
+    let order = *rng.pick(&ORDERS);
+    let age = *rng.pick(&AGES);
+    match rng.range(0, 9) {
         0 => {
-            json!({order: [var("$flagd.timestamp"), draws.pick(&[100_000_000_u64, 9_000_000_000])]})
+            json!({order: [var("$flagd.timestamp"), rng.pick(&[100_000_000_u64, 9_000_000_000])]})
         }
         1 => json!({"==": [var("address.country"), "de"]}),
-        2 => json!({order: [var("plan"), draws.pick(&PLANS)]}),
+        2 => json!({order: [var("plan"), rng.pick(&PLANS)]}),
         3 => json!({"in": [age, var("scores")]}),
-        4 => json!({order: [calculation(draws), age]}),
-        5 => var(draws.pick::<&str>(&["beta", "age", "groups", "plan"])),
-        6 => computed(draws),
+        4 => json!({order: [calculation(rng), age]}),
+        5 => var(rng.pick::<&str>(&["beta", "age", "groups", "plan"])),
+        6 => computed(rng),
         _ => {
-            let quantifier = *draws.pick(&["all", "some", "none"]);
+            let quantifier = *rng.pick(&["all", "some", "none"]);
             json!({quantifier: [var("scores"), {order: [var(""), age]}]})
         }
     }
 }
 
-fn calculation(draws: &mut Draws) -> Value {
-    let operator = *draws.pick(&["+", "-", "*", "/", "%", "min", "max"]);
-    json!({operator: [var("age"), draws.pick(&[0, 1, 2, 18])]})
+fn calculation(rng: &mut SeededRng) -> Value {
+    let operator = *rng.pick(&["+", "-", "*", "/", "%", "min", "max"]);
+    json!({operator: [var("age"), rng.pick(&[0, 1, 2, 18])]})
 }
 
 /// Returns an expression whose value is a number, a string or a list.
-fn computed(draws: &mut Draws) -> Value {
-    let start = draws.range(0, 40) as i64 - 20;
-    let length = draws.range(0, 20) as i64 - 10;
-    match draws.range(0, 12) {
+fn computed(rng: &mut SeededRng) -> Value {
+    let start = rng.range(0, 40) as i64 - 20;
+    let length = rng.range(0, 20) as i64 - 10;
+    match rng.range(0, 12) {
         0 => json!({"substr": [var("email"), start]}),
         1 => json!({"substr": [var("email"), start, length]}),
         2 => json!({"merge": [var("groups"), "extra", [1, 2]]}),
@@ -284,9 +284,9 @@ fn computed(draws: &mut Draws) -> Value {
         4 => json!({"filter": [var("scores"), {">": [var(""), 17]}]}),
         5 => json!({"reduce": [var("scores"), {"-": [var("current"), var("accumulator")]}, 1]}),
         6 => json!({"missing": ["plan", "targetingKey", "address.country"]}),
-        7 => json!({"missing_some": [draws.range(1, 4), ["plan", "email", "absent"]]}),
+        7 => json!({"missing_some": [rng.range(1, 4), ["plan", "email", "absent"]]}),
         8 => json!({"-": [{"var": ["age", 30]}]}),
-        9 => json!({*draws.pick(&["and", "or"]): [var("age"), var("plan")]}),
-        _ => calculation(draws),
+        9 => json!({*rng.pick(&["and", "or"]): [var("age"), var("plan")]}),
+        _ => calculation(rng),
     }
 }

@@ -7,7 +7,7 @@ mod foreign;
 pub(super) use flagd::{UNKNOWN_VARIANT, edit, invalid};
 
 use super::model::{Format, values::members};
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use serde_json::{Value, json};
 
 /// The names of all flags. A flag depends only on earlier ones.
@@ -45,57 +45,54 @@ const TIMES: [&str; 3] = [
     "2027-06-01T12:00:00Z",
 ];
 
-pub(super) fn file(draws: &mut Draws, format: Format) -> Value {
+pub(super) fn file(rng: &mut SeededRng, format: Format) -> Value {
     match format {
-        Format::Flagd => flagd::file(draws),
-        Format::Unleash => foreign::unleash(draws),
-        Format::GrowthBook => foreign::growthbook(draws),
+        Format::Flagd => flagd::file(rng),
+        Format::Unleash => foreign::unleash(rng),
+        Format::GrowthBook => foreign::growthbook(rng),
     }
 }
 
-fn user(draws: &mut Draws) -> String {
-    let prefix = draws.pick(&["user-", "user-", "user-", "u", "josé-"]);
-    format!("{prefix}{}", draws.magnitude(1, 1_000))
+fn user(rng: &mut SeededRng) -> String {
+    let prefix = rng.pick(&["user-", "user-", "user-", "u", "josé-"]);
+    format!("{prefix}{}", rng.magnitude(1, 1_000))
 }
 
-fn subset<T: Clone>(draws: &mut Draws, all: &[T], share: f64) -> Vec<T> {
-    all.iter()
-        .filter(|_| draws.chance(share))
-        .cloned()
-        .collect()
+fn subset<T: Clone>(rng: &mut SeededRng, all: &[T], share: f64) -> Vec<T> {
+    all.iter().filter(|_| rng.chance(share)).cloned().collect()
 }
 
 /// Returns a context that all client libraries evaluate alike. Any attribute that a rule can test may be missing.
-pub(super) fn context(draws: &mut Draws) -> Value {
+pub(super) fn context(rng: &mut SeededRng) -> Value {
     let mut context = json!({
-        "targetingKey": if draws.chance(0.03) { String::new() } else { user(draws) },
-        "email": draws.pick(&EMAILS),
-        "plan": draws.pick(&PLANS),
-        "age": draws.pick(&AGES),
-        "beta": draws.chance(0.5),
-        "version": draws.pick(&VERSIONS),
-        "groups": subset(draws, &GROUPS, 0.5),
-        "scores": subset(draws, &AGES, 0.3),
-        "address": {"country": draws.pick(&["de", "fr"])},
-        "remoteAddress": draws.pick(&["192.0.2.1", "192.0.2.127", "192.0.2.128", "198.51.100.7"]),
+        "targetingKey": if rng.chance(0.03) { String::new() } else { user(rng) },
+        "email": rng.pick(&EMAILS),
+        "plan": rng.pick(&PLANS),
+        "age": rng.pick(&AGES),
+        "beta": rng.chance(0.5),
+        "version": rng.pick(&VERSIONS),
+        "groups": subset(rng, &GROUPS, 0.5),
+        "scores": subset(rng, &AGES, 0.3),
+        "address": {"country": rng.pick(&["de", "fr"])},
+        "remoteAddress": rng.pick(&["192.0.2.1", "192.0.2.127", "192.0.2.128", "198.51.100.7"]),
     });
     if let Some(attributes) = context.as_object_mut() {
-        attributes.retain(|_, _| draws.chance(0.88));
+        attributes.retain(|_, _| rng.chance(0.88));
     }
 
     // Without these, Unleash uses a random bucket and the node's clock.
-    context["sessionId"] = user(draws).into();
-    context["currentTime"] = json!(draws.pick(&TIMES));
+    context["sessionId"] = user(rng).into();
+    context["currentTime"] = json!(rng.pick(&TIMES));
     context
 }
 
 /// Returns a context with a value that only flagd's format on the server has a defined result for.
-pub(super) fn irregular_context(draws: &mut Draws) -> Value {
-    let mut context = context(draws);
-    if draws.chance(0.5) {
-        context["version"] = json!(draws.pick(&["v1.2.3", "1.3", "2", "1.2.3+7", "latest"]));
+pub(super) fn irregular_context(rng: &mut SeededRng) -> Value {
+    let mut context = context(rng);
+    if rng.chance(0.5) {
+        context["version"] = json!(rng.pick(&["v1.2.3", "1.3", "2", "1.2.3+7", "latest"]));
     } else {
-        context["age"] = json!(draws.pick(&["18", "9", "old"]));
+        context["age"] = json!(rng.pick(&["18", "9", "old"]));
     }
     context
 }

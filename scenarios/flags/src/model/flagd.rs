@@ -134,14 +134,16 @@ impl Evaluator<'_> {
             }
             ("!", [value]) => (!is_truthy(value)).into(),
             ("!!", [value]) => is_truthy(value).into(),
-            ("in", [Value::String(part), Value::String(whole)]) => whole.contains(part).into(),
+            ("in", [Value::String(part), Value::String(string)]) => string.contains(part).into(),
             ("in", [item, list]) => items(list).iter().any(|other| is_same(item, other)).into(),
-            ("starts_with", [Value::String(whole), part]) => whole.starts_with(&text(part)).into(),
-            ("ends_with", [Value::String(whole), part]) => whole.ends_with(&text(part)).into(),
+            ("starts_with", [Value::String(string), part]) => {
+                string.starts_with(&text(part)).into()
+            }
+            ("ends_with", [Value::String(string), part]) => string.ends_with(&text(part)).into(),
             ("starts_with" | "ends_with", _) => Value::Null,
             ("sem_ver", [left, operator, right]) => semver(left, &text(operator), right).into(),
             ("cat", _) => String::from_iter(values.iter().map(text)).into(),
-            ("substr", [whole, bounds @ ..]) => substring(&text(whole), bounds).into(),
+            ("substr", [string, bounds @ ..]) => substring(&text(string), bounds).into(),
             ("merge", _) => {
                 let flatten = |value: &Value| match value {
                     Value::Array(items) => items.clone(),
@@ -253,7 +255,7 @@ fn semver(left: &Value, operator: &str, right: &Value) -> Option<bool> {
 }
 
 /// A negative start counts from the end, and a negative length leaves out the last characters.
-fn substring(whole: &str, bounds: &[Value]) -> String {
+fn substring(string: &str, bounds: &[Value]) -> String {
     let resolve = |bound: i64, length: usize| {
         let distance = (bound.unsigned_abs() as usize).min(length);
         if bound < 0 {
@@ -262,7 +264,7 @@ fn substring(whole: &str, bounds: &[Value]) -> String {
             distance
         }
     };
-    let mut letters: Vec<char> = whole.chars().collect();
+    let mut letters: Vec<char> = string.chars().collect();
     letters.drain(..resolve(bounds[0].as_i64().unwrap_or(0), letters.len()));
     if let Some(length) = bounds.get(1).and_then(Value::as_i64) {
         letters.truncate(resolve(length, letters.len()));

@@ -95,16 +95,16 @@ fn matches(file: &Value, condition: &Value, context: &Value) -> bool {
     })
 }
 
-fn test(file: &Value, wanted: &Value, actual: &Value) -> bool {
-    if !wanted.is_object() {
-        return is_same(wanted, actual);
+fn test(file: &Value, expected: &Value, actual: &Value) -> bool {
+    if !expected.is_object() {
+        return is_same(expected, actual);
     }
 
     let is_in = |list: &Value| {
         let mut candidates = items(actual).iter().chain([actual]);
         candidates.any(|value| items(list).iter().any(|item| is_same(item, value)))
     };
-    members(wanted).all(|(operator, operand)| match &operator[1..] {
+    members(expected).all(|(operator, operand)| match &operator[1..] {
         "eq" => is_same(actual, operand),
         "ne" => !is_same(actual, operand),
         "in" => is_in(operand),
@@ -142,9 +142,9 @@ fn regex_matches(pattern: &str, text: &str) -> bool {
 
     // A line break stands for either end of the text.
     let mut letters = pattern.chars();
-    let mut wanted = Vec::new();
+    let mut expected = Vec::new();
     while let Some(letter) = letters.next() {
-        wanted.push(match letter {
+        expected.push(match letter {
             '\\' => letters.next(),
             '^' | '$' => Some('\n'),
             '.' => None,
@@ -152,8 +152,10 @@ fn regex_matches(pattern: &str, text: &str) -> bool {
         });
     }
     let text: Vec<char> = format!("\n{text}\n").chars().collect();
-    text.windows(wanted.len()).any(|window| {
-        let mut pairs = window.iter().zip(&wanted);
-        pairs.all(|(letter, wanted)| wanted.map_or(*letter != '\n', |wanted| wanted == *letter))
+    text.windows(expected.len()).any(|window| {
+        let mut pairs = window.iter().zip(&expected);
+        pairs.all(|(letter, expected)| {
+            expected.map_or(*letter != '\n', |expected| expected == *letter)
+        })
     })
 }

@@ -129,7 +129,7 @@ impl Set {
     }
 
     /// Returns a version, unless it does not exist or is no longer kept.
-    pub fn kept(&self, number: u64) -> Option<&Version> {
+    pub fn retained(&self, number: u64) -> Option<&Version> {
         let version = self.versions.get(number.checked_sub(1)? as usize)?;
         (self.version() - number < LIMIT).then_some(version)
     }
@@ -154,7 +154,7 @@ impl Set {
                 Ok(self.put(content.clone(), note.clone().unwrap_or_default(), user))
             }
             Change::Rollback(number) => {
-                let version = self.kept(*number).ok_or(ProblemKind::NotFound)?;
+                let version = self.retained(*number).ok_or(ProblemKind::NotFound)?;
                 let content = version.content.clone();
                 self.check_unprotected()?;
                 Ok(self.put(content, format!("back to version {number}"), user))

@@ -148,7 +148,7 @@ fn test(constraint: &Value, context: &Value) -> bool {
     let Some(actual) = field(context, &text(&constraint["contextName"])) else {
         return operator == "NOT_IN";
     };
-    let wanted = text(&constraint["value"]);
+    let expected = text(&constraint["value"]);
     let fold = |text: String| {
         if constraint["caseInsensitive"] == true && operator.starts_with("STR") {
             text.to_lowercase()
@@ -166,15 +166,15 @@ fn test(constraint: &Value, context: &Value) -> bool {
         ("STR", "ENDS_WITH") => values.any(|value| actual.ends_with(&value)),
         ("STR", "CONTAINS") => values.any(|value| actual.contains(&value)),
         ("NUM", comparison) => {
-            let numbers = actual.parse::<f64>().ok().zip(wanted.parse().ok());
+            let numbers = actual.parse::<f64>().ok().zip(expected.parse().ok());
             let order = numbers.and_then(|(left, right)| left.partial_cmp(&right));
             satisfies(order, comparison)
         }
         // All times of the workload are in UTC and have the same length.
-        ("DATE", comparison) => satisfies(Some(actual.cmp(&wanted)), comparison),
+        ("DATE", comparison) => satisfies(Some(actual.cmp(&expected)), comparison),
         ("SEMVER", comparison) => {
             let is_complete = !actual.starts_with('v') && actual.matches('.').count() >= 2;
-            is_complete && satisfies(Version::compare(&actual, &wanted), comparison)
+            is_complete && satisfies(Version::compare(&actual, &expected), comparison)
         }
         _ => false,
     }

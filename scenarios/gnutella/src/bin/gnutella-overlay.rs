@@ -120,7 +120,8 @@ fn bench(seed: u64, nodes: u32) -> Vec<BenchRow> {
     stage.ask(WAYS[0]);
     stage.ask(WAYS[3]);
     let comparison = &stage.comparison;
-    let [flooding, ours] = [0, 1].map(|way| comparison.figures(&comparison.ways[way], |_| true));
+    let [flooding, ours] =
+        [0, 1].map(|strategy| comparison.figures(&comparison.ways[strategy], |_| true));
     let note = format!(
         "of the {} queries that flooding satisfies, in a network without churn",
         ours.questions
@@ -145,12 +146,12 @@ fn bench(seed: u64, nodes: u32) -> Vec<BenchRow> {
             flooding.queries,
         ),
     ] {
-        let alone = row(name, value, unit, note.clone());
+        let base_row = row(name, value, unit, note.clone());
         rows.push(BenchRow {
             rival: Some("flooding".into()),
             rival_value: Some(baseline),
             ratio: Some(value / baseline),
-            ..alone
+            ..base_row
         });
     }
     rows
@@ -167,9 +168,9 @@ fn main() -> ExitCode {
         Command::Work { minutes } => serde_json::to_string(&work(seed, nodes, minutes)),
         Command::Compare => {
             let mut stage = stage(seed, nodes);
-            for way in WAYS {
-                eprintln!("running queries with {}", way.1);
-                stage.ask(way);
+            for strategy in WAYS {
+                eprintln!("running queries with {}", strategy.1);
+                stage.ask(strategy);
             }
             eprintln!("running queries with Kademlia");
             stage.ask_dht();

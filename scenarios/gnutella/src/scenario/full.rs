@@ -14,7 +14,7 @@ use holdfast_harness::{
 };
 use holdfast_host::{Host, write_durably};
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
     plan::{FaultPlan, Menu, Recipe},
 };
@@ -42,7 +42,7 @@ const SECOND: u64 = 1_000_000_000;
 const ULTRAPEERS: u32 = 2;
 /// The last file is available only from a source that ignores `Range`.
 const FILES: usize = 5;
-const PIECE_BYTES: u64 = 4 << 10;
+const CHUNK_BYTES: u64 = 4 << 10;
 const PAUSE: Duration = Duration::from_millis(500);
 
 pub(super) struct File {
@@ -52,8 +52,8 @@ pub(super) struct File {
 }
 
 impl File {
-    pub fn new(name: String, length: u64, draws: &mut Draws) -> File {
-        let bytes: Vec<u8> = (0..length).map(|_| draws.bits() as u8).collect();
+    pub fn new(name: String, length: u64, rng: &mut SeededRng) -> File {
+        let bytes: Vec<u8> = (0..length).map(|_| rng.bits() as u8).collect();
         File {
             name,
             hash: Sha1(sha1::Sha1::digest(&bytes).into()),
@@ -92,17 +92,17 @@ fn faults(seed: u64) -> FaultPlan {
 
 async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
     let plan = world.plan();
-    let mut draws = Draws::new(plan.seed, Domain::Workload, 0);
+    let mut rng = SeededRng::new(plan.seed, Domain::Workload, 0);
     let file = |number| {
-        let least = if number == FILES - 1 {
-            2 * PIECE_BYTES
+        let min = if number == FILES - 1 {
+            2 * CHUNK_BYTES
         } else {
             1
         };
         File::new(
             format!("river song{number}.ogg"),
-            draws.range(least, 20 * PIECE_BYTES),
-            &mut draws,
+            rng.range(min, 20 * CHUNK_BYTES),
+            &mut rng,
         )
     };
     let files = (0..FILES).map(file).collect();
@@ -124,9 +124,9 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
     corruption::inject_all(&world, &*stage).await;
     world.sleep_until(world.horizon()).await;
     let deadline = world.horizon() + Duration::from_nanos(plan.liveness_ns) - PAUSE;
-    let wanted =
-        || (0..plan.nodes).flat_map(|node| stage.wanted(node).map(move |file| (node, file)));
-    while let Some((node, file)) = wanted().find(|download| !stage.done().contains_key(download)) {
+    let missing =
+        || (0..plan.nodes).flat_map(|node| stage.missing_files(node).map(move |file| (node, file)));
+    while let Some((node, file)) = missing().find(|download| !stage.done().contains_key(download)) {
         if world.now() >= deadline {
             world.fail(
                 "liveness",
@@ -158,14 +158,14 @@ impl Stage {
     }
 
     /// Whether a node starts with a file. Most files are on two nodes.
-    fn is_held(&self, node: u32, file: usize) -> bool {
+    fn has_file(&self, node: u32, file: usize) -> bool {
         let nodes = self.world.plan().nodes as usize;
         file < FILES - 1
             && (node as usize == nodes - 1 - file || (file > 0 && node as usize == file - 1))
     }
 
-    fn wanted(&self, node: u32) -> impl Iterator<Item = usize> {
-        (0..FILES).filter(move |file| !self.is_held(node, *file))
+    fn missing_files(&self, node: u32) -> impl Iterator<Item = usize> {
+        (0..FILES).filter(move |file| !self.has_file(node, *file))
     }
 
     /// Writes these files to the shared directory and starts the service, as a leaf unless `configure` changes the
@@ -194,7 +194,7 @@ impl Stage {
                 .map(|node| format!("{}:{PORT}", cluster::name(node)))
                 .collect(),
             folders: vec!["/shared".into()],
-            piece_bytes: PIECE_BYTES,
+            piece_bytes: CHUNK_BYTES,
             ..GnutellaSection::default()
         };
         configure(&mut section);
@@ -208,8 +208,8 @@ impl Stage {
     }
 
     async fn live(&self, host: &Host, node: u32) -> io::Result<()> {
-        let held: Vec<&File> = (0..FILES)
-            .filter(|file| self.is_held(node, *file))
+        let shared: Vec<&File> = (0..FILES)
+            .filter(|file| self.has_file(node, *file))
             .map(|file| &self.files[file])
             .collect();
         let configure = |section: &mut GnutellaSection| {
@@ -220,8 +220,8 @@ impl Stage {
             };
             section.firewalled = node == self.world.plan().nodes - 1;
         };
-        let service = self.start(host, &held, configure).await?;
-        for file in self.wanted(node) {
+        let service = self.start(host, &shared, configure).await?;
+        for file in self.missing_files(node) {
             let status = service.download_status(self.files[file].hash);
             if let Some(path) = status.ok().and_then(|status| status.path) {
                 self.check(node, file, Path::new(&path));
@@ -239,7 +239,7 @@ impl Stage {
         }
         let mut rng = host.rng("downloads");
         loop {
-            for file in self.wanted(node) {
+            for file in self.missing_files(node) {
                 // Keep downloads running while faults are being injected.
                 let is_again = self.world.now() + 5 * PAUSE < self.world.horizon()
                     && rand::Rng::random_bool(&mut rng, 0.05);

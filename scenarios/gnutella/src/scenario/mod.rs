@@ -12,8 +12,8 @@ use holdfast_gnutella_service::Mutant as Service;
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario,
     Switch::OfScenario,
+    planted_bugs,
     record::{cpu_ns, failure, own_bug},
-    zoo,
 };
 use holdfast_record::{Lane, SeedRecord, worker::ScenarioInfo};
 use holdfast_sim::overlay::Script;

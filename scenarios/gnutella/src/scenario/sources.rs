@@ -2,7 +2,7 @@
 
 use super::full::{File, PORT, Stage};
 use holdfast_host::{Host, Stream, write_durably};
-use holdfast_sim::draw::{Domain, Draws};
+use holdfast_sim::draw::{Domain, SeededRng};
 use std::{io, net::SocketAddr, path::Path, sync::Arc, time::Duration};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -45,9 +45,9 @@ pub(super) fn start(stage: &Arc<Stage>, rare: usize) {
             for caller in 0.. {
                 if let Ok((stream, _)) = listener.accept().await {
                     let (stage, own_host) = (own.clone(), host.clone());
-                    let draws = Draws::new(stage.world.plan().seed, Domain::Scenario, caller);
+                    let rng = SeededRng::new(stage.world.plan().seed, Domain::Scenario, caller);
                     drop(host.spawn("front", async move {
-                        drop(answer(&stage, &own_host, stream, manner, draws).await)
+                        drop(respond(&stage, &own_host, stream, manner, rng).await)
                     }));
                 }
             }
@@ -67,12 +67,12 @@ async fn read_head(stream: &mut Stream) -> io::Result<String> {
     Ok(head)
 }
 
-async fn answer(
+async fn respond(
     stage: &Stage,
     host: &Host,
     mut stream: Stream,
     manner: Manner,
-    mut draws: Draws,
+    mut rng: SeededRng,
 ) -> io::Result<()> {
     let head = read_head(&mut stream).await?;
     let file = stage
@@ -80,13 +80,13 @@ async fn answer(
         .iter()
         .find(|file| head.contains(&file.hash.to_string()));
     let mut bytes = file.ok_or(io::ErrorKind::NotFound)?.bytes.clone();
-    let (mut length, place) = (bytes.len(), draws.range(0, bytes.len() as u64) as usize);
+    let (mut length, offset) = (bytes.len(), rng.range(0, bytes.len() as u64) as usize);
     if manner == Manner::Dishonest {
-        match draws.range(0, 8) {
-            0 => bytes.truncate(place),
+        match rng.range(0, 8) {
+            0 => bytes.truncate(offset),
             1 => host.sleep(Duration::from_secs(60)).await,
-            2 => length = place,
-            3 => bytes[place] ^= 1,
+            2 => length = offset,
+            3 => bytes[offset] ^= 1,
             _ => bytes.iter_mut().for_each(|byte| *byte ^= 1),
         }
     }
@@ -99,8 +99,8 @@ async fn answer(
 
 /// Modifies a shared file, and requests it by its old hash.
 async fn edit(stage: &Stage, host: &Host) -> io::Result<()> {
-    let mut draws = Draws::new(stage.world.plan().seed, Domain::Workload, 1);
-    let [old, new] = [100, 200].map(|length| File::new("notes.txt".to_owned(), length, &mut draws));
+    let mut rng = SeededRng::new(stage.world.plan().seed, Domain::Workload, 1);
+    let [old, new] = [100, 200].map(|length| File::new("notes.txt".to_owned(), length, &mut rng));
     let service = stage.start(host, &[&old], |_| {}).await?;
     service.scanned().await;
     host.blocking(move |disk| write_durably(disk, Path::new("/shared"), &new.name, &new.bytes))

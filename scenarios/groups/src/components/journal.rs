@@ -20,7 +20,7 @@ pub(super) struct Contents {
     pub commands: Vec<u8>,
     /// The method that fails.
     pub fails: &'static str,
-    pub damage: Option<String>,
+    pub corruption_report: Option<String>,
     pub corruption: Option<String>,
     /// A value that is added to the hash.
     pub divergence: u64,
@@ -120,7 +120,7 @@ impl DiskMachine for Journal {
     }
 
     fn damage(&self) -> Option<String> {
-        self.lock().damage.clone()
+        self.lock().corruption_report.clone()
     }
 
     fn corruption(&self) -> Option<String> {

@@ -97,7 +97,7 @@ impl Member {
         self.host.sleep(Duration::from_millis(1)).await;
         let extras = Extras {
             disk_machine: Some(Box::new(self.journal.clone())),
-            folder: folder(config.settings.raft.id),
+            folder: directory_id(config.settings.raft.id),
             ..Extras::default()
         };
         Box::pin(ReplicaHandle::start_with(
@@ -129,7 +129,7 @@ pub(super) fn address(id: u64) -> SocketAddr {
 }
 
 /// Returns the id of a member's data directory.
-pub(super) fn folder(id: u64) -> u64 {
+pub(super) fn directory_id(id: u64) -> u64 {
     100 + id
 }
 

@@ -17,7 +17,7 @@ mod transfer;
 
 use super::drills::Drills;
 use holdfast_harness::expect::Checked;
-use holdfast_sim::draw::{Domain, Draws};
+use holdfast_sim::draw::{Domain, SeededRng};
 use std::path::Path;
 
 /// The [`Domain::Workload`] entity of this phase's RNG stream.
@@ -37,25 +37,25 @@ pub(super) async fn run(drills: &Drills<'_>) -> Checked {
     let plan = drills.world.plan();
     (0..plan.nodes).for_each(|node| drills.world.kill(node));
 
-    let mut draws = Draws::new(plan.seed, Domain::Workload, ENTITY);
-    store::run(&mut draws)?;
+    let mut rng = SeededRng::new(plan.seed, Domain::Workload, ENTITY);
+    store::run(&mut rng)?;
     Box::pin(restore::run(drills.host)).await?;
     Box::pin(panics::run(drills.host)).await?;
-    Box::pin(tasks::run(drills, &mut draws)).await?;
-    Box::pin(peers::dial_peer(drills, &mut draws)).await?;
-    Box::pin(peers::await_former_members(drills, &mut draws)).await?;
-    Box::pin(peers::meet_former_member(drills.host, &mut draws)).await?;
-    Box::pin(replicas::fail_machines(drills, &mut draws)).await?;
+    Box::pin(tasks::run(drills, &mut rng)).await?;
+    Box::pin(peers::dial_peer(drills, &mut rng)).await?;
+    Box::pin(peers::await_former_members(drills, &mut rng)).await?;
+    Box::pin(peers::meet_former_member(drills.host, &mut rng)).await?;
+    Box::pin(replicas::fail_machines(drills, &mut rng)).await?;
 
     // Each seed runs half of the expensive checks.
     if plan.seed.is_multiple_of(2) {
-        Box::pin(peers::accept_connections(drills, &mut draws)).await?;
-        Box::pin(replicas::compare_states(drills, &mut draws)).await?;
+        Box::pin(peers::accept_connections(drills, &mut rng)).await?;
+        Box::pin(replicas::compare_states(drills, &mut rng)).await?;
         Box::pin(replicas::interrupt_transfer(drills)).await
     } else {
         Box::pin(replicas::gossip(drills)).await?;
-        Box::pin(replicas::fetch_files(drills, &mut draws)).await?;
-        Box::pin(replicas::detect_rollback_late(drills, &mut draws)).await
+        Box::pin(replicas::fetch_files(drills, &mut rng)).await?;
+        Box::pin(replicas::detect_rollback_late(drills, &mut rng)).await
     }
 }
 

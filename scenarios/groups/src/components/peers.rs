@@ -4,7 +4,7 @@ use super::{
     CLUSTER,
     bench::{Bench, MOMENT},
     ensure,
-    member::{ELECTION_TIMEOUT, Member, address, cannot_start, config, empty_disk, folder},
+    member::{ELECTION_TIMEOUT, Member, address, cannot_start, config, directory_id, empty_disk},
 };
 use crate::drills::{Drills, expect, violation};
 use crc32c::crc32c;
@@ -13,14 +13,14 @@ use holdfast_harness::expect::Checked;
 use holdfast_host::{Host, Listener, Stream};
 use holdfast_raft::Body;
 use holdfast_replica::{Message, Met, RecoveryId, await_members, meet, query_report};
-use holdfast_sim::{check::Violation, draw::Draws};
+use holdfast_sim::{check::Violation, draw::SeededRng};
 use serde::Serialize;
 use std::{io, time::Duration};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 /// The group identities and the group number that select a service.
 const GOSSIP: u64 = CLUSTER ^ 0x676f_7373_6970;
-const ASKING: u64 = u64::MAX;
+const QUERYING: u64 = u64::MAX;
 const FETCHING: u64 = u64::MAX - 1;
 const ANNOUNCING: u64 = u64::MAX;
 /// The first bytes of the responses.
@@ -31,7 +31,7 @@ const NO_MEMBER: u8 = 4;
 const FILE: u8 = 5;
 const ACK_TIMEOUT: Duration = ELECTION_TIMEOUT.saturating_mul(2);
 /// A value that matches no id.
-const WRONG: u64 = 99;
+const UNKNOWN_ID: u64 = 99;
 
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 struct Hello {
@@ -47,15 +47,15 @@ struct Hello {
 impl Hello {
     /// Returns the first byte of the response from node `to`, or `None` if it must close the connection.
     fn response(&self, to: u64, is_ahead: bool) -> Option<u8> {
-        let is_listed = self.from != WRONG;
-        let is_member = is_listed && self.directory_id != WRONG;
+        let is_listed = self.from != UNKNOWN_ID;
+        let is_member = is_listed && self.directory_id != UNKNOWN_ID;
         let is_addressed = self.to == to;
-        let is_meant = is_addressed && self.expected != WRONG;
-        let has_same_data = self.data_id != WRONG;
+        let is_meant = is_addressed && self.expected != UNKNOWN_ID;
+        let has_same_data = self.data_id != UNKNOWN_ID;
         match (self.group, self.cluster) {
             (ANNOUNCING, CLUSTER) if is_member && is_addressed && has_same_data => Some(FRAME),
             (1.., _) => None,
-            (_, ASKING) => is_addressed.then_some(OTHER_GROUP),
+            (_, QUERYING) => is_addressed.then_some(OTHER_GROUP),
             (_, FETCHING) if is_addressed && is_listed => Some(FILE),
             (_, GOSSIP) if is_meant && is_member && has_same_data => Some(ACKNOWLEDGED),
             (_, CLUSTER) if has_same_data && (is_member || is_listed && is_ahead) => {
@@ -105,7 +105,7 @@ async fn response(host: &Host, stream: &mut Stream, timeout: Duration) -> Checke
 }
 
 /// A replica serves a caller only as far as its handshake entitles it, and closes a connection at an invalid frame.
-pub(super) async fn accept_connections(drills: &Drills<'_>, draws: &mut Draws) -> Checked {
+pub(super) async fn accept_connections(drills: &Drills<'_>, rng: &mut SeededRng) -> Checked {
     let (bench, [_, callee, caller]) = Bench::start(drills).await?;
     let (host, replica) = (drills.host, &bench.replicas[callee]);
     let (from, to) = (caller as u64 + 1, callee as u64 + 1);
@@ -117,22 +117,22 @@ pub(super) async fn accept_connections(drills: &Drills<'_>, draws: &mut Draws) -
         to,
         data_id,
         group: 0,
-        directory_id: folder(from),
-        expected: folder(to),
+        directory_id: directory_id(from),
+        expected: directory_id(to),
     };
 
     replica.set_report(b"report".into());
-    let met = meet(host, from, to, &address(to).to_string())
+    let handshake = meet(host, from, to, &address(to).to_string())
         .await
         .map_err(broken)?;
     let found = (
-        met.group,
-        met.birth,
-        met.has_leader,
-        met.is_alone,
-        met.is_settled,
-        met.is_waiting,
-        met.last.1,
+        handshake.group,
+        handshake.birth,
+        handshake.has_leader,
+        handshake.is_alone,
+        handshake.is_settled,
+        handshake.is_waiting,
+        handshake.last.1,
     );
     expect(
         "a group's description",
@@ -154,29 +154,30 @@ pub(super) async fn accept_connections(drills: &Drills<'_>, draws: &mut Draws) -
 
     for _ in 0..120 {
         let mut vary = |usual, others: &[u64]| {
-            if draws.chance(0.2) {
-                *draws.pick(others)
+            if rng.chance(0.2) {
+                *rng.pick(others)
             } else {
                 usual
             }
         };
         let hello = Hello {
-            from: vary(from, &[WRONG]),
-            to: vary(to, &[WRONG]),
-            data_id: vary(data_id, &[0, WRONG]),
-            group: vary(0, &[ANNOUNCING, ANNOUNCING, WRONG]),
-            directory_id: vary(valid.directory_id, &[0, WRONG, WRONG]),
-            expected: vary(valid.expected, &[0, WRONG]),
-            cluster: *draws.pick(&[
-                CLUSTER, CLUSTER, CLUSTER, GOSSIP, GOSSIP, ASKING, FETCHING, WRONG,
+            from: vary(from, &[UNKNOWN_ID]),
+            to: vary(to, &[UNKNOWN_ID]),
+            data_id: vary(data_id, &[0, UNKNOWN_ID]),
+            group: vary(0, &[ANNOUNCING, ANNOUNCING, UNKNOWN_ID]),
+            directory_id: vary(valid.directory_id, &[0, UNKNOWN_ID, UNKNOWN_ID]),
+            expected: vary(valid.expected, &[0, UNKNOWN_ID]),
+            cluster: *rng.pick(&[
+                CLUSTER, CLUSTER, CLUSTER, GOSSIP, GOSSIP, QUERYING, FETCHING, UNKNOWN_ID,
             ]),
         };
-        let (last_term, last_index) = (met.last.0, met.last.1 + draws.range(0, 2));
-        let expected = hello.response(to, last_index > met.last.1);
+        let (last_term, last_index) = (handshake.last.0, handshake.last.1 + rng.range(0, 2));
+        let expected = hello.response(to, last_index > handshake.last.1);
         let mut bytes = frame(&hello);
         if expected == Some(FILE) {
             bytes.extend(frame(&(CLUSTER, "missing")));
-        } else if hello.directory_id == WRONG && matches!(expected, Some(ACKNOWLEDGED | NO_MEMBER))
+        } else if hello.directory_id == UNKNOWN_ID
+            && matches!(expected, Some(ACKNOWLEDGED | NO_MEMBER))
         {
             let vote = Body::Vote {
                 last_index,
@@ -217,7 +218,7 @@ async fn send_frames(host: &Host, hello: &Hello) -> Checked {
         (
             "sender",
             frame(&harmless(&Hello {
-                from: WRONG,
+                from: UNKNOWN_ID,
                 ..*hello
             })),
         ),
@@ -289,7 +290,7 @@ async fn drain(host: &Host, stream: &mut Stream, timeout: Duration) -> Option<us
 }
 
 /// A replica keeps an acknowledged connection, and otherwise alternates between a peer's address and its hint.
-pub(super) async fn dial_peer(drills: &Drills<'_>, draws: &mut Draws) -> Checked {
+pub(super) async fn dial_peer(drills: &Drills<'_>, rng: &mut SeededRng) -> Checked {
     let host = drills.host;
     host.sleep(MOMENT).await;
     let mut listeners = Vec::new();
@@ -330,7 +331,7 @@ pub(super) async fn dial_peer(drills: &Drills<'_>, draws: &mut Draws) -> Checked
     )?;
 
     let mut stream = accept_raft(host, &mut listeners[0], soon).await?;
-    let version = *draws.pick(&[1, ACKNOWLEDGED]);
+    let version = *rng.pick(&[1, ACKNOWLEDGED]);
     let mut bytes = Vec::new();
     for _ in 0..6 {
         stream.write_all(&[version]).await.map_err(broken)?;
@@ -367,7 +368,7 @@ pub(super) async fn dial_peer(drills: &Drills<'_>, draws: &mut Draws) -> Checked
         expect(
             "whether a replica knows of its rejection",
             Some(is_rejected),
-            waiting.map(|it| it.is_stranger),
+            waiting.map(|state| state.is_stranger),
         )?;
     }
     Ok(())
@@ -390,14 +391,14 @@ async fn accept_raft(host: &Host, listener: &mut Listener, timeout: Duration) ->
 }
 
 /// A node that is about to run alone notices exactly the members that still count on it.
-pub(super) async fn await_former_members(drills: &Drills<'_>, draws: &mut Draws) -> Checked {
+pub(super) async fn await_former_members(drills: &Drills<'_>, rng: &mut SeededRng) -> Checked {
     let host = drills.host;
-    let first = RecoveryId::default().next(draws.bits());
-    let recoveries = [RecoveryId::default(), first, first.next(draws.bits())];
+    let first = RecoveryId::default().next(rng.bits());
+    let recoveries = [RecoveryId::default(), first, first.next(rng.bits())];
     for _ in 0..24 {
-        let (own, theirs) = (draws.range(0, 3) as usize, draws.range(0, 3) as usize);
-        let (recovery, term, is_leader) = (recoveries[own], draws.range(0, 2), draws.chance(0.7));
-        let to = *draws.pick(&[1, 1, 1, WRONG]);
+        let (own, theirs) = (rng.range(0, 3) as usize, rng.range(0, 3) as usize);
+        let (recovery, term, is_leader) = (recoveries[own], rng.range(0, 2), rng.chance(0.7));
+        let to = *rng.pick(&[1, 1, 1, UNKNOWN_ID]);
         let hello = Hello {
             cluster: CLUSTER ^ recoveries[theirs].0,
             from: 2,
@@ -412,7 +413,7 @@ pub(super) async fn await_former_members(drills: &Drills<'_>, draws: &mut Draws)
         } else {
             Body::TimeoutNow
         };
-        let met = Met {
+        let handshake = Met {
             group: CLUSTER ^ recovery.0,
             recovery,
             last: (3, 4),
@@ -430,7 +431,7 @@ pub(super) async fn await_former_members(drills: &Drills<'_>, draws: &mut Draws)
                 &Met {
                     is_waiting: true,
                     version: described.version,
-                    ..met.clone()
+                    ..handshake.clone()
                 },
                 &described,
             )?;
@@ -441,7 +442,11 @@ pub(super) async fn await_former_members(drills: &Drills<'_>, draws: &mut Draws)
             )
             .await
         };
-        let (found, stream) = join(await_members(host, address(1), 1, &met, MOMENT), caller).await;
+        let (found, stream) = join(
+            await_members(host, address(1), 1, &handshake, MOMENT),
+            caller,
+        )
+        .await;
         stream?;
         // Term 0 comes from a new node, or from one that catches up without a leader.
         let counts = to == 1 && term > 0 && (own == 0 || theirs < own && is_leader);
@@ -455,12 +460,12 @@ pub(super) async fn await_former_members(drills: &Drills<'_>, draws: &mut Draws)
 }
 
 /// A node that has bootstrapped a group alone stops when a former member calls, but not for a new node.
-pub(super) async fn meet_former_member(host: &Host, draws: &mut Draws) -> Checked {
-    for cluster in [CLUSTER, WRONG] {
+pub(super) async fn meet_former_member(host: &Host, rng: &mut SeededRng) -> Checked {
+    for cluster in [CLUSTER, UNKNOWN_ID] {
         let member = Member::new(host, empty_disk());
         let replica = member.start(config(1, 1), ()).await.map_err(cannot_start)?;
         host.sleep(2 * ELECTION_TIMEOUT).await;
-        for (to, term) in [(1, 0), (WRONG, 1), (1, draws.range(1, 3))] {
+        for (to, term) in [(1, 0), (UNKNOWN_ID, 1), (1, rng.range(1, 3))] {
             let hello = Hello {
                 cluster,
                 from: 2,

@@ -13,7 +13,7 @@ use holdfast_harness::expect::Checked;
 use holdfast_host::write_durably;
 
 use holdfast_replica::{Fetched, GroupCommand, MAX_GOSSIP_BYTES, Mark};
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use std::{path::Path, time::Duration};
 
 /// Messages reach exactly their recipients, in order, and also a member that has restarted at another address.
@@ -24,19 +24,21 @@ pub(super) async fn gossip(drills: &Drills<'_>) -> Checked {
     let mut listeners = [moving, other].map(|index| bench.replicas[index].gossip().listen());
     let mut messages = Vec::from_iter((0..100).map(|number| Bytes::from(vec![number])));
     messages.push(vec![0; MAX_GOSSIP_BYTES].into());
-    messages.iter().for_each(|message| sender.tell(message));
-    sender.tell(&vec![0; MAX_GOSSIP_BYTES + 1].into());
+    messages
+        .iter()
+        .for_each(|message| sender.broadcast(message));
+    sender.broadcast(&vec![0; MAX_GOSSIP_BYTES + 1].into());
     host.sleep(MOMENT).await;
     messages.push("private".into());
     sender.send_to(id, &messages[101]);
     host.sleep(MOMENT).await;
     for (listener, expected) in listeners.iter_mut().zip([&messages[..], &messages[..101]]) {
-        let heard = Vec::from_iter(std::iter::from_fn(|| listener.try_recv().ok()));
+        let received = Vec::from_iter(std::iter::from_fn(|| listener.try_recv().ok()));
         ensure!(
-            heard == expected,
+            received == expected,
             "{} gossip messages were sent, and {} received",
             expected.len(),
-            heard.len()
+            received.len()
         );
     }
 
@@ -46,7 +48,7 @@ pub(super) async fn gossip(drills: &Drills<'_>) -> Checked {
     let before = attempts();
     for _ in 0..30 {
         host.sleep(MOMENT).await;
-        sender.tell(&messages[0]);
+        sender.broadcast(&messages[0]);
     }
     expect(
         "the connection attempts in 1.5 s after a member's crash",
@@ -68,15 +70,15 @@ pub(super) async fn gossip(drills: &Drills<'_>) -> Checked {
         bench.replicas[leader].change_group(command).await,
     )?;
     let listener = bench.replicas[moving].gossip().listen();
-    let is_heard = || {
-        sender.tell(&messages[0]);
+    let is_received = || {
+        sender.broadcast(&messages[0]);
         !listener.is_empty()
     };
-    bench.until("gossip at the new address", is_heard).await
+    bench.until("gossip at the new address", is_received).await
 }
 
 /// A fetched file equals its source, whichever disk operation fails on either side.
-pub(super) async fn fetch_files(drills: &Drills<'_>, draws: &mut Draws) -> Checked {
+pub(super) async fn fetch_files(drills: &Drills<'_>, rng: &mut SeededRng) -> Checked {
     let (bench, [receiver, owner, _]) = Bench::start(drills).await?;
     let groups = bench
         .replicas
@@ -101,7 +103,7 @@ pub(super) async fn fetch_files(drills: &Drills<'_>, draws: &mut Draws) -> Check
         );
         stored.expect("the disk is healthy");
     };
-    let large = (256 << 10) + draws.range(1, 1_000);
+    let large = (256 << 10) + rng.range(1, 1_000);
     let failures =
         [receiver, owner].map(|index| (0..4).map(move |after| (100, index, Some(after))));
     for (bytes, index, fails_after) in failures.into_iter().flatten().chain([(large, owner, None)])
@@ -141,9 +143,9 @@ pub(super) async fn fetch_files(drills: &Drills<'_>, draws: &mut Draws) -> Check
 }
 
 /// Only a majority with the same build can stop a member whose state differs.
-pub(super) async fn compare_states(drills: &Drills<'_>, draws: &mut Draws) -> Checked {
+pub(super) async fn compare_states(drills: &Drills<'_>, rng: &mut SeededRng) -> Checked {
     let (mut bench, [leader, ..]) = Bench::start(drills).await?;
-    let odd = draws.range(0, 3) as usize;
+    let odd = rng.range(0, 3) as usize;
     let rounds = [
         ([0, 1, 2], 0, true),
         ([0, 0, 0], 0, false),
@@ -232,7 +234,7 @@ async fn expect_unusable(bench: &mut Bench<'_>, index: usize) -> Checked {
 }
 
 /// A follower catches up from a snapshot, and each failure of a disk state machine on the way stops its replica.
-pub(super) async fn fail_machines(drills: &Drills<'_>, draws: &mut Draws) -> Checked {
+pub(super) async fn fail_machines(drills: &Drills<'_>, rng: &mut SeededRng) -> Checked {
     let mut faults = [
         "persist",
         "copy_to",
@@ -242,7 +244,7 @@ pub(super) async fn fail_machines(drills: &Drills<'_>, draws: &mut Draws) -> Che
         "corruption",
         "none",
     ];
-    draws.shuffle(&mut faults);
+    rng.shuffle(&mut faults);
     for fault in &faults[..4] {
         let (mut bench, [leader, absent, other]) = Bench::start(drills).await?;
         let victim = match *fault {
@@ -261,9 +263,9 @@ pub(super) async fn fail_machines(drills: &Drills<'_>, draws: &mut Draws) -> Che
         }
 
         match *fault {
-            "none" => scrub(&bench, leader, draws).await?,
+            "none" => scrub(&bench, leader, rng).await?,
             "damage" => {
-                bench.members[victim].journal.lock().damage = Some("damaged".into());
+                bench.members[victim].journal.lock().corruption_report = Some("damaged".into());
                 bench.write(leader, 1).await?;
                 let is_closed = bench.members[victim].journal.lock().is_closed;
                 let found = (
@@ -353,7 +355,7 @@ async fn catch_up(bench: &Bench<'_>, leader: usize, follower: usize) -> Checked 
 }
 
 /// A scrub keeps its pace, tolerates a transient error, and finds a corrupt snapshot.
-async fn scrub(bench: &Bench<'_>, index: usize, draws: &mut Draws) -> Checked {
+async fn scrub(bench: &Bench<'_>, index: usize, rng: &mut SeededRng) -> Checked {
     const BYTES_PER_SECOND: u64 = 10_000;
     let (member, replica) = (&bench.members[index], &bench.replicas[index]);
     let files = member.disk().inner.files();
@@ -369,7 +371,7 @@ async fn scrub(bench: &Bench<'_>, index: usize, draws: &mut Draws) -> Checked {
     };
 
     let (host, began) = (bench.drills.host, bench.drills.host.now());
-    let is_transient = draws.chance(0.5);
+    let is_transient = rng.chance(0.5);
     let repair = async {
         if is_transient {
             flip();
@@ -383,10 +385,10 @@ async fn scrub(bench: &Bench<'_>, index: usize, draws: &mut Draws) -> Checked {
         (Ok(0), None),
         (scrubbed, replica.corruption()),
     )?;
-    let took = host.now().since(began);
+    let elapsed = host.now().since(began);
     ensure!(
-        took >= Duration::from_secs(*bytes) / BYTES_PER_SECOND as u32,
-        "a scrub took only {took:?}"
+        elapsed >= Duration::from_secs(*bytes) / BYTES_PER_SECOND as u32,
+        "a scrub took only {elapsed:?}"
     );
 
     flip();
@@ -399,7 +401,7 @@ async fn scrub(bench: &Bench<'_>, index: usize, draws: &mut Draws) -> Checked {
 }
 
 /// A member that has voted with an older copy of its directory reports lost writes once it meets the evidence.
-pub(super) async fn detect_rollback_late(drills: &Drills<'_>, draws: &mut Draws) -> Checked {
+pub(super) async fn detect_rollback_late(drills: &Drills<'_>, rng: &mut SeededRng) -> Checked {
     let (mut bench, [witness, victim, other]) = Bench::start(drills).await?;
     let image = bench.members[victim].disk().inner.clone();
     bench.members[other].kill();
@@ -417,7 +419,7 @@ pub(super) async fn detect_rollback_late(drills: &Drills<'_>, draws: &mut Draws)
     drills.host.sleep(ELECTION_TIMEOUT).await;
 
     // After its next epoch, a node remembers across restarts who has not checked its history.
-    let restarts = draws.chance(0.5);
+    let restarts = rng.chance(0.5);
     if restarts {
         drills.host.sleep(Duration::from_secs(12)).await;
         bench.members[victim].kill();

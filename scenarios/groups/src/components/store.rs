@@ -8,10 +8,10 @@ use holdfast_kv::{Kv, KvCommand, Put};
 use holdfast_raft::{Entry, HardState, Membership};
 use holdfast_replica::{
     Envelope, GroupCommand, Mark, Recovered, RequestId, State, Store, StoreCommand, StoreDone,
-    StoreError, StoreOptions, Target, check_files, go_on_alone, reach, reach_of_groups, refuse,
-    state_folder, verify_replica,
+    StoreError, StoreOptions, Target, check_files, force_new_cluster, mark_unusable, reach,
+    reach_of_groups, state_directory, verify_replica,
 };
-use holdfast_sim::{disk::SimDisk, draw::Draws, plan::DiskProfile};
+use holdfast_sim::{disk::SimDisk, draw::SeededRng, plan::DiskProfile};
 use std::path::Path;
 
 const TERM: u64 = 2;
@@ -159,9 +159,9 @@ impl Stored {
     }
 }
 
-pub(super) fn run(draws: &mut Draws) -> Checked {
-    let mut disk = SimDisk::new(draws.bits(), 0, &DiskProfile::default());
-    for path in [state_folder(directory()), "/groups/second".into()] {
+pub(super) fn run(rng: &mut SeededRng) -> Checked {
+    let mut disk = SimDisk::new(rng.bits(), 0, &DiskProfile::default());
+    for path in [state_directory(directory()), "/groups/second".into()] {
         disk.create_dir(&path).expect("the disk is healthy");
     }
     let (mut stored, _) = Stored::open(disk, 0)?;
@@ -174,11 +174,11 @@ pub(super) fn run(draws: &mut Draws) -> Checked {
     // The snapshot is from a later term, so it replaces these entries even if they reach beyond it.
     let mut diverged = stored.clone();
     diverged.append(
-        (9..draws.range(12, 17))
+        (9..rng.range(12, 17))
             .map(|index| entry(index, 10))
             .collect(),
     )?;
-    let mut received = transfer::run(&diverged, draws)?;
+    let mut received = transfer::run(&diverged, rng)?;
     let mut killed = received.disk.clone();
     killed.kill();
     let (mut reopened, recovered) = Stored::open(killed, received.commit)?;
@@ -195,10 +195,10 @@ pub(super) fn run(draws: &mut Draws) -> Checked {
         entries: Vec::new(),
     };
     received.execute("installing a snapshot", &install)?;
-    check_damage(&received.close()?, draws)?;
+    check_corruption(&received.close()?, rng)?;
 
     // These exceed the buffers of the log and of the snapshot writer.
-    let value_bytes = *draws.pick(&[100, 100, 40 << 10]);
+    let value_bytes = *rng.pick(&[100, 100, 40 << 10]);
     stored.append(vec![entry(9, 14 * value_bytes)])?;
     compact(&mut stored, 7, value_bytes)?;
     compact(&mut stored, 8, 100)?;
@@ -283,7 +283,7 @@ fn check(disk: &mut dyn Disk) -> Result<bool, StoreError> {
 }
 
 /// Checks that the loss or corruption of each kind of file is reported.
-fn check_damage(intact: &SimDisk, draws: &mut Draws) -> Checked {
+fn check_corruption(intact: &SimDisk, rng: &mut SeededRng) -> Checked {
     run_tool(&mut intact.clone(), "verify_replica", verify_intact)?;
     expect(
         "whether files are missing",
@@ -303,7 +303,7 @@ fn check_damage(intact: &SimDisk, draws: &mut Draws) -> Checked {
             if kind.ends_with('-') {
                 let mut corrupt = intact.clone();
                 corrupt
-                    .rot(&path, draws.magnitude(1, bytes) - 1, 1)
+                    .rot(&path, rng.magnitude(1, bytes) - 1, 1)
                     .expect("the byte exists");
                 let result = verify(&mut corrupt);
                 let is_found = result.as_ref().is_err_and(StoreError::is_corruption);
@@ -352,12 +352,12 @@ fn check_recovery_tools(mut disk: SimDisk, members: &[u64], last: u64) -> Checke
 
     for reason in ["an earlier reason", "a reason"] {
         run_tool(disk, "refuse", |disk| {
-            Ok(refuse(disk, directory(), reason)?)
+            Ok(mark_unusable(disk, directory(), reason)?)
         })?;
         let result = check(disk);
-        let is_refused = matches!(&result, Err(StoreError::Refused(found)) if found == reason);
+        let is_rejected = matches!(&result, Err(StoreError::Refused(found)) if found == reason);
         ensure!(
-            is_refused,
+            is_rejected,
             "expected a refusal with {reason}, got {result:?}"
         );
     }
@@ -380,7 +380,7 @@ fn check_recovery_tools(mut disk: SimDisk, members: &[u64], last: u64) -> Checke
     }
 
     let recover = |disk: &mut dyn Disk, may_be_removed| {
-        go_on_alone(
+        force_new_cluster(
             disk,
             directory(),
             options(),
@@ -395,7 +395,7 @@ fn check_recovery_tools(mut disk: SimDisk, members: &[u64], last: u64) -> Checke
         is_removed,
         recover(&mut disk.clone(), false).is_err(),
     )?;
-    let recovered = run_tool(disk, "go_on_alone", |disk| recover(disk, is_removed))?;
+    let recovered = run_tool(disk, "force_new_cluster", |disk| recover(disk, is_removed))?;
     expect(
         "the recovery's entry and the former members",
         (last + 1, members.to_vec()),

@@ -8,7 +8,7 @@ use holdfast_replica::{
     DiskHandle,
     tasks::{Next, Schedule, Task, TaskError, TaskResult, TaskState},
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -79,10 +79,10 @@ impl<'a> Watched<'a> {
         delay: Duration,
     ) -> Checked<oneshot::Sender<TaskResult>> {
         let reply = self.next().await?;
-        let took = self.host.now().since(since);
+        let elapsed = self.host.now().since(since);
         ensure!(
-            took.abs_diff(delay) < MS,
-            "expected a task to run after {delay:?}, not {took:?}"
+            elapsed.abs_diff(delay) < MS,
+            "expected a task to run after {delay:?}, not {elapsed:?}"
         );
         self.expect_status(TaskState::Running)?;
         reply.ok_or_else(|| violation("a task's term has ended without a cause".into()))
@@ -117,11 +117,11 @@ impl<'a> Watched<'a> {
     }
 }
 
-pub(super) async fn run(drills: &Drills<'_>, draws: &mut Draws) -> Checked {
+pub(super) async fn run(drills: &Drills<'_>, rng: &mut SeededRng) -> Checked {
     let (bench, [leader, follower, other]) = Bench::start(drills).await?;
-    follow_schedule(&bench, other, draws).await?;
+    follow_schedule(&bench, other, rng).await?;
 
-    let (host, is_cancellable) = (drills.host, draws.chance(0.5));
+    let (host, is_cancellable) = (drills.host, rng.chance(0.5));
     let mut schedule = Schedule::on_leader("led", PERIOD).delayed();
     if !is_cancellable {
         schedule = schedule.uncancellable();
@@ -133,8 +133,8 @@ pub(super) async fn run(drills: &Drills<'_>, draws: &mut Draws) -> Checked {
         bench.replicas[leader]
             .transfer_leader(follower as u64 + 1)
             .ok();
-        let mut standing = task.replica.standing();
-        let elected = async { standing.wait_for(|now| now.leads).await.is_ok() };
+        let mut status = task.replica.standing();
+        let elected = async { status.wait_for(|now| now.leads).await.is_ok() };
         expect(
             "a leadership transfer",
             Some(true),
@@ -166,16 +166,16 @@ pub(super) async fn run(drills: &Drills<'_>, draws: &mut Draws) -> Checked {
     Ok(())
 }
 
-async fn follow_schedule(bench: &Bench<'_>, member: usize, draws: &mut Draws) -> Checked {
+async fn follow_schedule(bench: &Bench<'_>, member: usize, rng: &mut SeededRng) -> Checked {
     let (host, (wakeup, changes)) = (bench.drills.host, watch::channel(()));
     let schedule = Schedule::on_every_node("any", PERIOD).woken_by(changes, MIN_INTERVAL);
     let mut task = Watched::spawn(host, bench.replicas[member].disk(), schedule);
     let mut reply = task.expect_run(host.now(), Duration::ZERO).await?;
     let mut backoffs = 0;
     for _ in 0..40 {
-        let woken_after = *draws.pick(&[None, Some(2 * MS), Some(20 * MS)]);
+        let woken_after = *rng.pick(&[None, Some(2 * MS), Some(20 * MS)]);
         let woken = woken_after.map(|after| after.max(MIN_INTERVAL));
-        let (result, delay, backs_off) = match (draws.range(0, 10), woken) {
+        let (result, delay, backs_off) = match (rng.range(0, 10), woken) {
             (0, None) => (Ok(Next::Now), Duration::ZERO, false),
             (0 | 1, Some(woken)) => (Ok(Next::OnWakeup), woken, false),
             (1 | 2, _) => (Ok(Next::Idle), woken.unwrap_or(PERIOD), false),

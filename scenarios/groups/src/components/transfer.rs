@@ -10,7 +10,7 @@ use crc32c::crc32c;
 use holdfast_harness::expect::Checked;
 use holdfast_host::write_durably;
 use holdfast_replica::{KnownParts, SharedFiles, SnapshotFile, StoreCommand, StoreDone};
-use holdfast_sim::{disk::SECTOR, draw::Draws};
+use holdfast_sim::{disk::SECTOR, draw::SeededRng};
 use std::{
     collections::BTreeSet,
     ops::Range,
@@ -72,8 +72,8 @@ struct Transfer {
 
 impl Transfer {
     /// Encodes a snapshot in the documented format.
-    fn new(case: Case, index: u64, machine_bytes: u64, draws: &mut Draws) -> Transfer {
-        let state = state_at(index, draws.range(50, 200));
+    fn new(case: Case, index: u64, machine_bytes: u64, rng: &mut SeededRng) -> Transfer {
+        let state = state_at(index, rng.range(50, 200));
         let machine = Vec::from_iter((0..machine_bytes).map(|at| (at % 251) as u8));
         let mut meta = state.meta();
         meta.term += 1;
@@ -91,8 +91,8 @@ impl Transfer {
             .expect("it is written to memory");
         let checksum = crc32c(&bytes);
         if case == Case::CorruptByte {
-            let at = draws.magnitude(1, bytes.len() as u64) - 1;
-            bytes[at as usize] ^= 1 << draws.range(0, 8);
+            let at = rng.magnitude(1, bytes.len() as u64) - 1;
+            bytes[at as usize] ^= 1 << rng.range(0, 8);
         }
         bytes.extend(checksum.to_le_bytes());
         meta.term += u64::from(case == Case::OtherTerm);
@@ -112,9 +112,9 @@ impl Transfer {
             bytes,
             digest: state.digest(),
             chunk_bytes: match case {
-                Case::Reordered => draws.range(8, 24),
-                Case::DiskErrors => draws.range(300, 600),
-                _ => draws.magnitude(20, 600),
+                Case::Reordered => rng.range(8, 24),
+                Case::DiskErrors => rng.range(300, 600),
+                _ => rng.magnitude(20, 600),
             },
             local: if shares && machine_bytes > 0 {
                 start + SHARED.start..start + SHARED.end
@@ -161,12 +161,12 @@ impl Transfer {
         &mut self,
         goal: u64,
         stored: &mut Stored,
-        draws: &mut Draws,
+        rng: &mut SeededRng,
     ) -> Checked<Option<u64>> {
         let (total, size) = (self.file.bytes, self.chunk_bytes);
         let window = if self.case == Case::Reordered { 90 } else { 4 };
         while self.received < goal {
-            let offset = (self.received / size + draws.range(0, window)).saturating_sub(1) * size;
+            let offset = (self.received / size + rng.range(0, window)).saturating_sub(1) * size;
             let has_room = offset <= self.received || self.buffered.len() < MAX_AHEAD;
             if has_room && offset < total && offset + size > self.received {
                 self.buffered.insert(offset);
@@ -200,10 +200,10 @@ impl Transfer {
     }
 
     /// Crashes the receiver, which must resume at its last fsync, less the sector that later writes may have damaged.
-    fn resume(&mut self, stored: &mut Stored, draws: &mut Draws) -> Checked {
+    fn resume(&mut self, stored: &mut Stored, rng: &mut SeededRng) -> Checked {
         let stride = options().snapshot_chunk_bytes as u64 * CHUNKS_PER_SYNC;
         let synced = self.received / stride * stride;
-        stored.disk.branch(draws.bits() as u32);
+        stored.disk.branch(rng.bits() as u32);
         if synced > 0 {
             stored.disk.power_cut();
         }
@@ -230,7 +230,7 @@ fn restart(stored: &mut Stored) -> Checked {
 }
 
 /// Runs all cases on copies of `base`. Returns a store that has received a disk state machine's file.
-pub(super) fn run(base: &Stored, draws: &mut Draws) -> Checked<Stored> {
+pub(super) fn run(base: &Stored, rng: &mut SeededRng) -> Checked<Stored> {
     use Case::*;
     for case in [
         Reordered,
@@ -240,21 +240,21 @@ pub(super) fn run(base: &Stored, draws: &mut Draws) -> Checked<Stored> {
         OtherCluster,
         OtherTerm,
     ] {
-        receive(base, case, 0, draws)?;
-        receive(base, case, draws.range(900, 4_000), draws)?;
+        receive(base, case, 0, rng)?;
+        receive(base, case, rng.range(900, 4_000), rng)?;
     }
     for case in [Crash, Crash, SharedFile, CorruptSharedFile, ShortSharedFile] {
-        receive(base, case, draws.range(900, 4_000), draws)?;
+        receive(base, case, rng.range(900, 4_000), rng)?;
     }
-    receive(base, DiskErrors, 0, draws)?;
-    receive(base, DiskErrors, draws.range(900, 2_500), draws)
+    receive(base, DiskErrors, 0, rng)?;
+    receive(base, DiskErrors, rng.range(900, 2_500), rng)
 }
 
-fn receive(base: &Stored, case: Case, machine_bytes: u64, draws: &mut Draws) -> Checked<Stored> {
+fn receive(base: &Stored, case: Case, machine_bytes: u64, rng: &mut SeededRng) -> Checked<Stored> {
     let mut stored = base.clone();
     restart(&mut stored)?;
-    abandon_transfer(&mut stored, case, draws)?;
-    let mut transfer = Transfer::new(case, INDEX, machine_bytes, draws);
+    abandon_transfer(&mut stored, case, rng)?;
+    let mut transfer = Transfer::new(case, INDEX, machine_bytes, rng);
     let total = transfer.file.bytes;
 
     if case == Case::ShortSharedFile || !transfer.local.is_empty() {
@@ -268,23 +268,23 @@ fn receive(base: &Stored, case: Case, machine_bytes: u64, draws: &mut Draws) -> 
     }
     if matches!(case, Case::Crash | Case::DiskErrors) {
         transfer.send_until(
-            draws.range(1, total - 3 * transfer.chunk_bytes.min(total / 4)),
+            rng.range(1, total - 3 * transfer.chunk_bytes.min(total / 4)),
             &mut stored,
-            draws,
+            rng,
         )?;
         // The shared file would move the offset at which the transfer resumes.
         if transfer.received < total && (transfer.local.is_empty() || transfer.received >= 2_048) {
-            transfer.resume(&mut stored, draws)?;
+            transfer.resume(&mut stored, rng)?;
         }
     }
     let mut digest = match transfer.received {
         received if received == total => Some(transfer.digest),
-        _ => transfer.send_until(total, &mut stored, draws)?,
+        _ => transfer.send_until(total, &mut stored, rng)?,
     };
     if case == Case::CorruptSharedFile && digest.is_none() {
         (transfer.received, transfer.local) = (0, 0..0);
         transfer.buffered.clear();
-        digest = transfer.send_until(total, &mut stored, draws)?;
+        digest = transfer.send_until(total, &mut stored, rng)?;
     }
 
     let is_valid = !matches!(
@@ -321,14 +321,14 @@ fn receive(base: &Stored, case: Case, machine_bytes: u64, draws: &mut Draws) -> 
 }
 
 /// Sends the beginning of an older snapshot. A compaction or the next transfer must remove it, also after a restart.
-fn abandon_transfer(stored: &mut Stored, case: Case, draws: &mut Draws) -> Checked {
-    let older = Transfer::new(case, INDEX - 1, 1_000, draws);
+fn abandon_transfer(stored: &mut Stored, case: Case, rng: &mut SeededRng) -> Checked {
+    let older = Transfer::new(case, INDEX - 1, 1_000, rng);
     older.send(stored, 0..100)?;
-    if draws.chance(0.4) {
+    if rng.chance(0.4) {
         restart(stored)?;
     }
-    if case == Case::DiskErrors || draws.chance(0.3) {
-        let snapshots_before = INDEX - draws.range(0, 2);
+    if case == Case::DiskErrors || rng.chance(0.3) {
+        let snapshots_before = INDEX - rng.range(0, 2);
         stored.execute(
             "a compaction",
             &StoreCommand::Compact {

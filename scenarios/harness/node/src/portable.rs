@@ -97,7 +97,13 @@ mod tests {
     fn a_node_shows_no_trace_of_the_optional_services_that_are_disabled() {
         let services = for_runtime(&crate::engine_config()).services;
         let mut names = Vec::from_iter(services.shared_settings().into_keys());
-        names.extend(services.catalog().services.iter().map(|it| it.name.into()));
+        names.extend(
+            services
+                .catalog()
+                .services
+                .iter()
+                .map(|service| service.name.into()),
+        );
 
         let has = |prefix: &str| names.iter().any(|name| name.starts_with(prefix));
         assert!(has("invoices"));

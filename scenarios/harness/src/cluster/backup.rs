@@ -76,8 +76,8 @@ pub(super) async fn take(operator: &Operator, node: u32) -> Result<(Head, Vec<u8
         consistency: Consistency::Linearizable,
     };
     let mut bytes = Vec::new();
-    let taken = operator.client([node]).backup(query, &mut bytes).await;
-    let (head, _) = taken
+    let result = operator.client([node]).backup(query, &mut bytes).await;
+    let (head, _) = result
         .expect("memory accepts every write")
         .map_err(describe)?;
     match head.left_out.as_slice() {
@@ -90,11 +90,11 @@ pub(super) async fn take(operator: &Operator, node: u32) -> Result<(Head, Vec<u8
 /// Checks that a backup has every entry that was committed before it began.
 fn check_complete(head: &Head, committed: &Indexes) -> Result<(), Violation> {
     for (group, index) in committed {
-        let place = match group.as_str() {
+        let position = match group.as_str() {
             MAIN_GROUP => Some(&head.main),
             group => head.groups.get(group),
         };
-        let included = place.map_or(0, |place| place.index);
+        let included = position.map_or(0, |position| position.index);
         if included < *index {
             let message = format!(
                 "expected a backup with group `{group}` up to entry {index}, which was committed before it began; \

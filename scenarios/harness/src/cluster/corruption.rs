@@ -9,7 +9,7 @@ use crate::corruption::{self, corrupt_block};
 use holdfast_sim::{
     check::Violation,
     disk::SimDisk,
-    draw::Draws,
+    draw::SeededRng,
     full::{FaultEffect, World},
     plan::Corruption,
 };
@@ -45,7 +45,7 @@ pub(super) async fn inject(
     at_ns: u64,
 ) -> Result<FaultEffect, Violation> {
     let world = &operator.world;
-    let mut draws = corruption::draws(world, at_ns);
+    let mut rng = corruption::rng(world, at_ns);
     let is_rollback = kind == Corruption::Rollback;
     if !world.reserve_disk_loss(node) {
         return Ok(skipped(NO_MAJORITY));
@@ -75,7 +75,7 @@ pub(super) async fn inject(
     if !world.reserve_disk_loss(node) {
         return Ok(skipped(NO_MAJORITY));
     }
-    Ok(corrupt(world, node, kind, &image, &mut draws))
+    Ok(corrupt(world, node, kind, &image, &mut rng))
 }
 
 /// Changes the disk, of which `image` is an earlier copy, and restarts the node if necessary.
@@ -84,7 +84,7 @@ fn corrupt(
     node: u32,
     kind: Corruption,
     image: &SimDisk,
-    draws: &mut Draws,
+    rng: &mut SeededRng,
 ) -> FaultEffect {
     let effect = match kind {
         Corruption::Rollback => {
@@ -96,18 +96,18 @@ fn corrupt(
             if world.is_running(node) {
                 world.kill(node);
             }
-            world.disk(node, |disk| remove_directory(disk, draws))
+            world.disk(node, |disk| remove_directory(disk, rng))
         }
         _ => world
             .disk(node, |disk| {
                 // The ledger repairs a segment with another member's copy, unlike its other files.
                 let has_segments = disk.files().iter().any(|(path, _)| is_ledger_segment(path));
-                let is_target = if has_segments && draws.chance(0.5) {
+                let is_target = if has_segments && rng.chance(0.5) {
                     is_ledger_segment
                 } else {
                     is_replicated
                 };
-                corrupt_block(disk, image, &is_target, kind, draws)
+                corrupt_block(disk, image, &is_target, kind, rng)
             })
             .map(|block| block.to_string()),
     };
@@ -118,7 +118,7 @@ fn corrupt(
     let is_read_at_start = effect
         .as_ref()
         .is_some_and(|effect| effect.contains("identity") || effect.contains("/state/"));
-    if world.is_running(node) && (is_read_at_start || draws.chance(0.5)) {
+    if world.is_running(node) && (is_read_at_start || rng.chance(0.5)) {
         world.kill(node);
     }
     if !world.is_running(node) {
@@ -150,7 +150,7 @@ async fn await_announcement(operator: &Operator, node: u32) -> bool {
     false
 }
 
-fn remove_directory(disk: &mut SimDisk, draws: &mut Draws) -> Option<String> {
+fn remove_directory(disk: &mut SimDisk, rng: &mut SeededRng) -> Option<String> {
     let files = Vec::from_iter(disk.files().into_iter().map(|(path, _)| path));
     let directories = files
         .iter()
@@ -160,7 +160,7 @@ fn remove_directory(disk: &mut SimDisk, draws: &mut Draws) -> Option<String> {
     if directories.is_empty() {
         return None;
     }
-    let directory = *draws.pick(&directories);
+    let directory = *rng.pick(&directories);
     for path in files.iter().filter(|path| path.starts_with(directory)) {
         disk.erase(Path::new(path)).expect("it was just listed");
     }

@@ -5,7 +5,7 @@ use holdfast_client::{Call, Client, ClientConfig, ClientError, Effect};
 use holdfast_host::Host;
 use holdfast_journal::Mutant;
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
     plan::{Action, Fault, FaultKind, FaultPlan, Target},
 };
@@ -27,9 +27,9 @@ pub const fn bug_number(bug: Mutant) -> u8 {
 
 /// In half of the seeds, separates a minority from the other nodes for most of the run. Clients reach both sides.
 pub fn add_long_partition(mut plan: FaultPlan) -> FaultPlan {
-    let mut draws = Draws::new(plan.seed, Domain::Plan, LONG_PARTITION);
-    if plan.nodes > 1 && draws.chance(0.5) {
-        let first = draws.range(0, plan.nodes.into()) as u32;
+    let mut rng = SeededRng::new(plan.seed, Domain::Plan, LONG_PARTITION);
+    if plan.nodes > 1 && rng.chance(0.5) {
+        let first = rng.range(0, plan.nodes.into()) as u32;
         let side = (0..plan.nodes / 2).map(|offset| Target::Node((first + offset) % plan.nodes));
         plan.faults.push(Fault {
             id: plan
@@ -38,7 +38,7 @@ pub fn add_long_partition(mut plan: FaultPlan) -> FaultPlan {
                 .map(|fault| fault.id + 1)
                 .max()
                 .unwrap_or(0),
-            at_ns: draws.range(0, plan.horizon_ns / 3),
+            at_ns: rng.range(0, plan.horizon_ns / 3),
             until_ns: None,
             kind: FaultKind::Partition {
                 side: side.collect(),
@@ -116,6 +116,6 @@ pub async fn request(
     };
     let call = Call::new(method, target, effect);
     let call = body.iter().fold(call, Call::json);
-    let answer = Client::new(host, config).send(&call).await?;
-    Ok(serde_json::from_slice(&answer.body).unwrap_or_default())
+    let response = Client::new(host, config).send(&call).await?;
+    Ok(serde_json::from_slice(&response.body).unwrap_or_default())
 }

@@ -17,14 +17,14 @@ pub use key_rotation::{KeyRotation, NEW_KEY, OLD_KEY};
 pub use operator::operate;
 pub use procedures::Procedures;
 pub use process::SCRUB_INTERVAL;
-pub use process::{Life, Process, start_processes};
+pub use process::{Lifecycle, Process, start_processes};
 
 use holdfast_api::{ApiKey, Planted};
 use holdfast_kv::Kv;
 use holdfast_replica::ReplicaHandle;
 use holdfast_runtime::{BaseConfig, Catalog, Hooks, Node, NodeConfig};
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
     plan::{Action, FaultKind, FaultPlan, Menu, NetworkProfile, Recipe, SwarmOption},
 };
@@ -44,7 +44,7 @@ use tokio::sync::{Notify, watch};
 const DATA_DIR: &str = "/data";
 /// The share of seeds that have no timed faults and a healthy network. Their workloads get further, and their triggers
 /// and operator actions meet a working cluster.
-const CALM: f64 = 0.2;
+const FAULT_FREE_SHARE: f64 = 0.2;
 /// The [`Domain::Plan`] entity that selects those seeds.
 const CALM_ENTITY: u64 = 1 << 33;
 /// The port for clients.
@@ -70,7 +70,7 @@ pub fn healthy_nodes(world: &World) -> Vec<u32> {
 }
 
 /// Sets a node's id, directory and addresses, and its peers in a cluster of `members`.
-pub fn place(config: &mut BaseConfig, node: u32, members: u32) {
+pub fn configure_node(config: &mut BaseConfig, node: u32, members: u32) {
     config.node.id = u64::from(node) + 1;
     config.node.data = DATA_DIR.into();
     config.node.listen = SocketAddr::new(World::ip(node), CLIENT_PORT);
@@ -84,7 +84,7 @@ pub fn place(config: &mut BaseConfig, node: u32, members: u32) {
 /// Returns the configuration for one of `nodes` nodes, with the replica settings from `chosen`.
 pub fn config(node: u32, nodes: u32, chosen: &Chosen) -> NodeConfig {
     let mut config = NodeConfig::default();
-    place(&mut config, node, nodes);
+    configure_node(&mut config, node, nodes);
     // A repair would hide a bug that corrupts data.
     config.scrub.repair = false;
     let (raft, settings) = (&chosen.settings.raft, &chosen.settings);
@@ -121,7 +121,7 @@ pub fn menu(scenario: &str, horizon_ns: u64, liveness_ns: u64) -> Menu {
 /// Generates the timed faults of a seed from a [`menu`].
 pub fn faults(seed: u64, menu: &Menu) -> FaultPlan {
     let mut plan = FaultPlan::draw(seed, menu);
-    if Draws::new(seed, Domain::Plan, CALM_ENTITY).chance(CALM) {
+    if SeededRng::new(seed, Domain::Plan, CALM_ENTITY).chance(FAULT_FREE_SHARE) {
         plan.faults.clear();
         plan.network = NetworkProfile::default();
     }

@@ -280,8 +280,8 @@ impl Operator {
     /// Cuts the power of a node while it receives a snapshot, so that it must resume the transfer.
     async fn interrupt_snapshots(&self, node: u32) -> Infallible {
         let world = &self.world;
-        let mut draws = crate::corruption::draws(world, world.now().as_nanos() as u64);
-        let mut threshold = draws.magnitude(16 << 10, 512 << 10);
+        let mut rng = crate::corruption::rng(world, world.now().as_nanos() as u64);
+        let mut threshold = rng.magnitude(16 << 10, 512 << 10);
         while world.now() < world.horizon() {
             let files = world.disk(node, |disk| disk.files());
             let parts = files

@@ -9,7 +9,7 @@ use holdfast_host::{
 };
 use holdfast_runtime::{Hooks, LaunchFailure, Node, NodeConfig};
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
     harness::{Onlooker, observer},
     plan::{Action, Event, MemberFault},
@@ -111,11 +111,11 @@ fn configure(world: &World, node: u32, process: &dyn Process) -> (NodeConfig, Ho
     let mut hooks = Hooks::default();
     hooks.observer = Some(observer(world, node, LeaderTracker));
     // Small chunks and windows make a snapshot transfer long enough to overlap with faults.
-    let mut draws = Draws::new(plan.seed, Domain::Workload, TRANSFERS);
-    if draws.chance(0.6) {
-        let chunk_bytes = draws.magnitude(4 << 10, 64 << 10);
+    let mut rng = SeededRng::new(plan.seed, Domain::Workload, TRANSFERS);
+    if rng.chance(0.6) {
+        let chunk_bytes = rng.magnitude(4 << 10, 64 << 10);
         hooks.snapshot_chunk_bytes = chunk_bytes as usize;
-        hooks.snapshot_window = chunk_bytes * draws.range(2, 9);
+        hooks.snapshot_window = chunk_bytes * rng.range(2, 9);
     }
     let events = world.events();
     config.scrub.repair = events.iter().any(|event| event.action.corrupts(node));
@@ -123,12 +123,12 @@ fn configure(world: &World, node: u32, process: &dyn Process) -> (NodeConfig, Ho
     let diverges = events
         .iter()
         .any(|event| matches!(event.action, Action::Diverge { .. }));
-    if config.scrub.repair || draws.chance(0.2) || diverges {
+    if config.scrub.repair || rng.chance(0.2) || diverges {
         config.scrub.interval = SCRUB_INTERVAL;
         config.scrub.bytes_per_second = 1 << 30;
     }
-    if draws.chance(0.25) {
-        config.limits.request_memory_bytes = Some(draws.magnitude(16 << 10, 1 << 20));
+    if rng.chance(0.25) {
+        config.limits.request_memory_bytes = Some(rng.magnitude(16 << 10, 1 << 20));
     }
     process.configure(node, &mut config, &mut hooks);
     let has_wrong_clock = matches!(faulty_member(world), Some((_, MemberFault::WrongClock(_))));
@@ -144,7 +144,7 @@ fn configure(world: &World, node: u32, process: &dyn Process) -> (NodeConfig, Ho
 }
 
 async fn run(world: World, host: Host, node: u32, process: Arc<dyn Process>) {
-    let life = Life::begin(&world, node);
+    let lifecycle = Lifecycle::begin(&world, node);
     let cluster = world.shared::<Cluster>();
     while process.prepare(&host).await.is_some() {
         let (config, hooks) = configure(&world, node, &*process);
@@ -158,18 +158,18 @@ async fn run(world: World, host: Host, node: u32, process: Arc<dyn Process>) {
         let running = match Node::launch(node_host, config, hooks).await {
             Ok(running) => running,
             Err(error) if process.expects_start_error(&error) => return,
-            Err(error) => return life.cannot_start(&error),
+            Err(error) => return lifecycle.cannot_start(&error),
         };
         let stop = cluster.register(node, world.incarnation(node), &running);
 
         let endless = first(running.tend(), protect_groups(&world, node, &running));
         let background = first(endless, process.accompany(&host, node, &running));
         let lost = first(running.data_dir_lost(), background);
-        let exit = match first(life.last(&running, &stop), lost).await {
+        let exit = match first(lifecycle.last(&running, &stop), lost).await {
             First::One(exit) => exit,
             First::Other(First::One(reason)) => First::One(reason),
             First::Other(First::Other(First::Other(Err(error)))) => {
-                return life.cannot_start(&error);
+                return lifecycle.cannot_start(&error);
             }
         };
         match exit {
@@ -178,7 +178,7 @@ async fn run(world: World, host: Host, node: u32, process: Arc<dyn Process>) {
                 running.shutdown(Duration::ZERO).await;
             }
             First::One(reason) if process.expects_failure(&reason) => return,
-            exit => return life.end(running, exit, DRAIN).await,
+            exit => return lifecycle.end(running, exit, DRAIN).await,
         }
     }
 }
@@ -213,7 +213,7 @@ async fn protect_groups(world: &World, node: u32, running: &Node) -> Infallible 
         }
 
         let main = running.replica().status().await;
-        let has_data = main.is_ok_and(|it| it.waiting.is_none() && it.commit > 0);
+        let has_data = main.is_ok_and(|status| status.waiting.is_none() && status.commit > 0);
         let with_data = usize::from(has_data) + running.groups_with_data().await;
         running.replica().host().sleep(SYNC_TIME).await;
         world.note_groups(node, known, with_data);
@@ -224,18 +224,18 @@ async fn protect_groups(world: &World, node: u32, running: &Node) -> Infallible 
 }
 
 /// Checks the start and exit of a node's process: a failure is a violation unless its disk has failed.
-pub struct Life<'a> {
+pub struct Lifecycle<'a> {
     world: &'a World,
     node: u32,
     /// The disk's error count when the process started.
     errors: u64,
 }
 
-impl<'a> Life<'a> {
+impl<'a> Lifecycle<'a> {
     /// Records the start of the process.
-    pub fn begin(world: &'a World, node: u32) -> Life<'a> {
+    pub fn begin(world: &'a World, node: u32) -> Lifecycle<'a> {
         let errors = world.disk(node, |disk| disk.counts().errors);
-        Life {
+        Lifecycle {
             world,
             node,
             errors,

@@ -1,6 +1,6 @@
 //! Silent corruption of one block of a file.
 
-use holdfast_sim::{disk::SimDisk, draw::Draws, plan::Corruption};
+use holdfast_sim::{disk::SimDisk, draw::SeededRng, plan::Corruption};
 use std::{
     fmt,
     ops::Range,
@@ -67,7 +67,7 @@ pub fn corrupt_block(
     image: &SimDisk,
     is_target: &dyn Fn(&str) -> bool,
     kind: Corruption,
-    draws: &mut Draws,
+    rng: &mut SeededRng,
 ) -> Option<CorruptBlock> {
     let targets = targets(disk, is_target);
     // For each file, the blocks that the fault would change, with their new contents.
@@ -77,12 +77,12 @@ pub fn corrupt_block(
         let changed = target.blocks.clone().filter_map(|number| {
             let old = target.block(number);
             let mut new = match kind {
-                Corruption::BitFlip => flip_bit(old, draws),
+                Corruption::BitFlip => flip_bit(old, rng),
                 Corruption::LostWrite => block(&earlier, number).to_vec(),
                 Corruption::MisdirectedWrite => {
-                    let source = draws.pick(&targets);
+                    let source = rng.pick(&targets);
                     source
-                        .block(draws.range(0, source.blocks.end as u64) as usize)
+                        .block(rng.range(0, source.blocks.end as u64) as usize)
                         .to_vec()
                 }
                 _ => Vec::new(),
@@ -102,8 +102,8 @@ pub fn corrupt_block(
         return None;
     }
 
-    let of_file = draws.pick(&changes);
-    let (target, number, new) = draws.pick(of_file);
+    let of_file = rng.pick(&changes);
+    let (target, number, new) = rng.pick(of_file);
     let offset = (number * BLOCK_BYTES) as u64;
     disk.overwrite(&target.path, offset, new)
         .expect("it was just listed");
@@ -112,11 +112,11 @@ pub fn corrupt_block(
 }
 
 /// Flips one bit in a byte that is not zero, because most zeros are padding.
-fn flip_bit(block: &[u8], draws: &mut Draws) -> Vec<u8> {
+fn flip_bit(block: &[u8], rng: &mut SeededRng) -> Vec<u8> {
     let mut block = block.to_vec();
     let used = Vec::from_iter((0..block.len()).filter(|at| block[*at] != 0));
     if !used.is_empty() {
-        block[*draws.pick(&used)] ^= 1 << draws.range(0, 8);
+        block[*rng.pick(&used)] ^= 1 << rng.range(0, 8);
     }
     block
 }

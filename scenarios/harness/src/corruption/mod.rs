@@ -8,7 +8,7 @@ pub use blocks::corrupt_block;
 use crate::cluster::name;
 use holdfast_sim::{
     disk::SimDisk,
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
     plan::{Action, Corruption},
 };
@@ -42,8 +42,8 @@ pub trait LocalFiles {
 }
 
 /// Returns the random draws for the corruption that is planned at `at_ns`.
-pub fn draws(world: &World, at_ns: u64) -> Draws {
-    Draws::new(world.plan().seed, Domain::Scenario, FIRST_ENTITY + at_ns)
+pub fn rng(world: &World, at_ns: u64) -> SeededRng {
+    SeededRng::new(world.plan().seed, Domain::Scenario, FIRST_ENTITY + at_ns)
 }
 
 /// Performs the plan's `corrupt` events, and returns after the last one.
@@ -54,7 +54,7 @@ pub async fn inject_all(world: &World, files: &dyn LocalFiles) {
             && event.at_ns <= fork_ns
         {
             world.sleep_until(Duration::from_nanos(event.at_ns)).await;
-            inject(world, files, node, kind, draws(world, event.at_ns)).await;
+            inject(world, files, node, kind, rng(world, event.at_ns)).await;
         }
     }
 }
@@ -64,7 +64,7 @@ async fn inject(
     files: &dyn LocalFiles,
     node: u32,
     kind: Corruption,
-    mut draws: Draws,
+    mut rng: SeededRng,
 ) {
     let image = world.disk(node, |disk| disk.clone());
     if matches!(kind, Corruption::LostWrite | Corruption::Rollback) {
@@ -83,11 +83,11 @@ async fn inject(
         }
         Corruption::MissingDirectory => {
             world.kill(node);
-            world.disk(node, |disk| remove_directory(disk, files, &mut draws))
+            world.disk(node, |disk| remove_directory(disk, files, &mut rng))
         }
         _ => world.disk(node, |disk| {
             let is_target = |name: &str| files.is_checked(&Path::new("/").join(name));
-            let block = corrupt_block(disk, &image, &is_target, kind, &mut draws)?;
+            let block = corrupt_block(disk, &image, &is_target, kind, &mut rng)?;
             Some((block.to_string(), vec![block.path]))
         }),
     };
@@ -120,14 +120,14 @@ fn roll_back(disk: &mut SimDisk, image: &SimDisk) -> Injected {
 fn remove_directory(
     disk: &mut SimDisk,
     files: &dyn LocalFiles,
-    draws: &mut Draws,
+    rng: &mut SeededRng,
 ) -> Option<Injected> {
     let mut paths = paths(disk);
     paths.retain(|path| files.is_checked(path));
     if paths.is_empty() {
         return None;
     }
-    let directory = draws.pick(&paths).parent()?.to_owned();
+    let directory = rng.pick(&paths).parent()?.to_owned();
     paths.retain(|path| path.parent() == Some(&directory));
     for path in &paths {
         disk.erase(path).expect("it was just listed");

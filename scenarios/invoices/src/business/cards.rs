@@ -5,7 +5,7 @@ use crate::{
     model::{calendar::Day, text},
     outside::provider::{self, Objects},
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use serde_json::{Value, json};
 
 pub const CUSTOMER: &str = "card";
@@ -159,24 +159,24 @@ impl Payment {
     }
 
     /// Reports the payment, and attempts that have moved no money. Returns the charge.
-    fn collect(&mut self, draws: &mut Draws) -> Value {
+    fn collect(&mut self, rng: &mut SeededRng) -> Value {
         let metadata =
             (self.link == Link::Linked).then(|| json!({"holdfast_invoice": self.invoice}));
         let id = format!("ch_{}", self.invoice);
         let mut intent =
             json!({"id": self.id(), "amount": TOTAL, "metadata": metadata, "latest_charge": id});
         self.publish("payment_intents", vec![intent.clone()]);
-        if draws.chance(0.5) {
+        if rng.chance(0.5) {
             intent["latest_charge"] = Value::Null;
         }
         self.emit("payment_intent.succeeded", intent);
 
         let mut attempt = json!({"id": format!("ch_void_{}", self.invoice), "amount": 2 * TOTAL});
-        let (field, value) = draws
+        let (field, value) = rng
             .pick(&[("status", json!("failed")), ("captured", json!(false))])
             .clone();
         attempt[field] = value;
-        if draws.chance(0.3) {
+        if rng.chance(0.3) {
             self.emit("charge.updated", attempt);
         }
 
@@ -189,20 +189,20 @@ impl Payment {
             FEE
         };
         settled["balance_transaction"] = self.publish_transaction("charge", TOTAL, fee);
-        let mut versions = vec![pending.clone(); draws.range(0, 3) as usize];
+        let mut versions = vec![pending.clone(); rng.range(0, 3) as usize];
         versions.push(settled.clone());
         self.publish("charges", versions);
 
-        let is_reported = self.source == Source::Events || draws.chance(0.3);
+        let is_reported = self.source == Source::Events || rng.chance(0.3);
         let charge = if is_reported { settled } else { pending };
-        if is_reported || draws.chance(0.3) {
+        if is_reported || rng.chance(0.3) {
             self.emit("charge.updated", charge.clone());
         }
         charge
     }
 
     /// Refunds a part. Depending on the `style` of the webhook, Stripe reports the refund itself, the charge's total, or both.
-    fn refund(&mut self, mut charge: Value, style: u64, may_fail: bool, draws: &mut Draws) {
+    fn refund(&mut self, mut charge: Value, style: u64, may_fail: bool, rng: &mut SeededRng) {
         let id = format!("re_{}_{}", self.invoice, self.events.len());
         let transaction = self.publish_transaction("refund", -PART, 0);
         let mut refund = json!({"id": id, "amount": PART, "status": "pending", "balance_transaction": transaction});
@@ -221,7 +221,7 @@ impl Payment {
             }
         }
 
-        if may_fail && draws.chance(0.35) {
+        if may_fail && rng.chance(0.35) {
             refund["failure_balance_transaction"] =
                 self.publish_transaction("refund_failure", PART, 0);
             self.refunded -= PART;
@@ -230,33 +230,33 @@ impl Payment {
                 ("refund.updated", "failed"),
                 ("charge.refund.updated", "canceled"),
             ];
-            let (kind, status) = *draws.pick(&endings);
+            let (kind, status) = *rng.pick(&endings);
             refund["status"] = json!(status);
             self.emit(kind, refund);
         }
     }
 
     /// Makes the refunds and the dispute of a day.
-    fn advance(&mut self, day: Day, draws: &mut Draws) {
+    fn advance(&mut self, day: Day, rng: &mut SeededRng) {
         if self.refund_day.take_if(|due| *due <= day).is_some() {
-            let style = draws.range(0, 4);
-            for _ in 0..draws.range(1, 3) {
-                self.refund(self.charge.clone(), style, !self.is_refund_recorded, draws);
+            let style = rng.range(0, 4);
+            for _ in 0..rng.range(1, 3) {
+                self.refund(self.charge.clone(), style, !self.is_refund_recorded, rng);
             }
         }
         if self.dispute_day.take_if(|due| *due <= day).is_some() {
-            self.dispute(draws);
+            self.dispute(rng);
         }
     }
 
     /// Opens a dispute, which may stay open, be won or be lost.
-    fn dispute(&mut self, draws: &mut Draws) {
+    fn dispute(&mut self, rng: &mut SeededRng) {
         let mut dispute = json!({"id": format!("dp_{}", self.invoice), "amount": PART});
-        let result = *draws.pick(&[None, Some("won"), Some("lost")]);
+        let result = *rng.pick(&[None, Some("won"), Some("lost")]);
         let style = if self.is_converted {
             0
         } else {
-            draws.range(0, 5)
+            rng.range(0, 5)
         };
         let mut report = |payment: &mut Payment, kind: &str, status: &str, transactions: Value| {
             dispute["status"] = json!(status);
@@ -325,30 +325,30 @@ impl Stripe {
     /// Charges an invoice at a Unix time. The charge may be refunded in part, or disputed, within days.
     ///
     /// Returns the event of the payment if the bookkeeper must also record a refund that Stripe will report.
-    pub fn charge(&mut self, invoice: &str, time: u64, draws: &mut Draws) -> Option<Value> {
-        let source = *draws.pick(&[Source::Events, Source::Api, Source::Api, Source::Nowhere]);
+    pub fn charge(&mut self, invoice: &str, time: u64, rng: &mut SeededRng) -> Option<Value> {
+        let source = *rng.pick(&[Source::Events, Source::Api, Source::Api, Source::Nowhere]);
         let mut payment = Payment {
             invoice: invoice.to_owned(),
-            link: *draws.pick(&[Link::Linked, Link::Linked, Link::Missing]),
+            link: *rng.pick(&[Link::Linked, Link::Linked, Link::Missing]),
             day: time as i64 / DAY,
-            is_converted: source != Source::Nowhere && draws.chance(0.3),
+            is_converted: source != Source::Nowhere && rng.chance(0.3),
             source,
             time,
             ..Payment::default()
         };
-        payment.charge = payment.collect(draws);
+        payment.charge = payment.collect(rng);
 
         // A payment that the bookkeeper may book by hand does not change afterwards.
         let is_linked = payment.link == Link::Linked;
         let days = payment.day..payment.day + if is_linked { 4 } else { 1 };
         let mut plan = |chance| {
-            let day = draws.range(days.start as u64, days.end as u64) as Day;
-            draws.chance(chance).then_some(day)
+            let day = rng.range(days.start as u64, days.end as u64) as Day;
+            rng.chance(chance).then_some(day)
         };
         payment.refund_day = plan(0.65);
         payment.dispute_day = plan(0.6);
         payment.is_refund_recorded =
-            is_linked && payment.refund_day == Some(payment.day) && draws.chance(0.7);
+            is_linked && payment.refund_day == Some(payment.day) && rng.chance(0.7);
 
         let paid = payment
             .is_refund_recorded
@@ -358,23 +358,23 @@ impl Stripe {
     }
 
     /// Makes the refunds and disputes that are due at a Unix time, and publishes all that is new.
-    pub fn advance(&mut self, time: u64, api: &mut provider::State, draws: &mut Draws) {
+    pub fn advance(&mut self, time: u64, api: &mut provider::State, rng: &mut SeededRng) {
         let today = time as i64 / DAY;
         for payment in &mut self.payments {
             payment.time = time;
-            payment.advance(today, draws);
+            payment.advance(today, rng);
         }
-        self.publish(today, api, draws);
+        self.publish(today, api, rng);
     }
 
     /// Adds the new objects to the API, and sends the new events.
-    pub fn publish(&mut self, today: Day, api: &mut provider::State, draws: &mut Draws) {
+    pub fn publish(&mut self, today: Day, api: &mut provider::State, rng: &mut SeededRng) {
         for payment in &mut self.payments {
             let (events, transactions) = payment.listed;
             payment.listed = (payment.events.len(), payment.transactions.len());
             for event in &payment.events[events..] {
                 api.lists.add_event(event.clone());
-                if let Some(delay) = draws.pick(&DELAYS) {
+                if let Some(delay) = rng.pick(&DELAYS) {
                     self.undelivered.push((today + delay, event.clone()));
                 }
             }
@@ -391,14 +391,14 @@ impl Stripe {
     }
 
     /// Returns any event that arrives today. It may be returned again later.
-    pub fn next_event(&mut self, today: Day, draws: &mut Draws) -> Option<Value> {
+    pub fn next_event(&mut self, today: Day, rng: &mut SeededRng) -> Option<Value> {
         let indexes = 0..self.undelivered.len();
         let due = Vec::from_iter(indexes.filter(|index| self.undelivered[*index].0 <= today));
         if due.is_empty() {
             return None;
         }
-        let index = *draws.pick(&due);
-        Some(if draws.chance(0.2) {
+        let index = *rng.pick(&due);
+        Some(if rng.chance(0.2) {
             self.undelivered[index].1.clone()
         } else {
             self.undelivered.swap_remove(index).1

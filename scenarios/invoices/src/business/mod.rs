@@ -23,7 +23,7 @@ use super::{
 use bookkeeper::Bookkeeper;
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
-    record::own_bug, zoo,
+    planted_bugs, record::own_bug,
 };
 use holdfast_invoices::{Mutant, Secret};
 use holdfast_record::worker::ScenarioInfo;

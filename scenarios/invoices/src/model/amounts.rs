@@ -62,10 +62,10 @@ pub fn decimals(currency: &str) -> u32 {
 }
 
 /// Returns `amount × part / whole`. Halves are rounded away from zero.
-pub fn share(amount: i64, part: i64, whole: i64) -> i64 {
-    let product = i128::from(amount) * i128::from(part) * i128::from(whole.signum());
-    let whole = i128::from(whole.abs());
-    ((2 * product.abs() + whole) / (2 * whole) * product.signum()) as i64
+pub fn share(amount: i64, part: i64, total: i64) -> i64 {
+    let product = i128::from(amount) * i128::from(part) * i128::from(total.signum());
+    let total = i128::from(total.abs());
+    ((2 * product.abs() + total) / (2 * total) * product.signum()) as i64
 }
 
 /// Splits a non-negative amount by the largest remainder method. Ties favour earlier weights.

@@ -287,7 +287,7 @@ impl Model {
         let webhooks = self.records.get("webhooks").into_iter().flatten();
         let webhooks = webhooks.filter(|(_, webhook)| {
             let kinds = items(&webhook["events"]);
-            kinds.is_empty() || kinds.iter().any(|wanted| wanted == kind)
+            kinds.is_empty() || kinds.iter().any(|candidate| candidate == kind)
         });
         let webhooks = webhooks.map(|(id, _)| id.clone()).collect();
 

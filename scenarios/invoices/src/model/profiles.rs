@@ -17,7 +17,7 @@ impl Model {
         let fields = &document.fields;
         let (seller, buyer) = (&fields["seller"], &fields["buyer"]);
         let has_buyer_id = !self.buyer_id(document).is_null();
-        let lacks_place =
+        let lacks_locality =
             |address: &Value| address["city"].is_null() || address["postcode"].is_null();
         let delivery = &fields["delivery_address"];
 
@@ -33,9 +33,9 @@ impl Model {
             ("BR-DE-15", fields["buyer_reference"].is_null()),
             ("BR-DE-5", seller["contact"].is_null()),
             ("BR-DE-6", seller["phone"].is_null()),
-            ("BR-DE-3", lacks_place(&seller["address"])),
-            ("BR-DE-8", lacks_place(&buyer["address"])),
-            ("BR-DE-10", !delivery.is_null() && lacks_place(delivery)),
+            ("BR-DE-3", lacks_locality(&seller["address"])),
+            ("BR-DE-8", lacks_locality(&buyer["address"])),
+            ("BR-DE-10", !delivery.is_null() && lacks_locality(delivery)),
             (
                 "PEPPOL-EN16931-R010",
                 buyer["email"].is_null() && !has_buyer_id,

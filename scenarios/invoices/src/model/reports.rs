@@ -33,15 +33,16 @@ fn receivables_row(currency: &str, balances: &[&Balance<'_>]) -> Value {
             decimals(currency),
         )
     };
-    let mut row =
-        json!({"currency": currency, "open": sum(&|it| it.open), "credit": sum(&|it| it.credit)});
+    let mut row = json!({"currency": currency, "open": sum(&|balance| balance.open), "credit": sum(&|balance| balance.credit)});
     for (column, _) in AGES {
         let is_of_column = |days: i64| {
             AGES.iter()
-                .find(|(_, most)| days <= *most)
+                .find(|(_, max_days)| days <= *max_days)
                 .is_some_and(|(own, _)| *own == column)
         };
-        row[column] = json!(sum(&|it| it.open * i64::from(is_of_column(it.days_overdue))));
+        row[column] = json!(sum(
+            &|balance| balance.open * i64::from(is_of_column(balance.days_overdue))
+        ));
     }
     row
 }

@@ -195,9 +195,9 @@ impl Model {
             ),
             _ => (-1, 1),
         };
-        for (lines, (part, whole)) in [(&subscription.billed, returned), (&lines, (1, 1))] {
+        for (lines, (part, total)) in [(&subscription.billed, returned), (&lines, (1, 1))] {
             for line in lines {
-                let amount = share(line.amount(), part * rest_days, whole * days);
+                let amount = share(line.amount(), part * rest_days, total * days);
                 if amount != 0 {
                     let product = line.product.clone();
                     subscription.pending.push(Line {

@@ -101,14 +101,14 @@ impl Outside {
     pub(super) async fn serve_mail(&self, stream: Stream) -> io::Result<()> {
         let mut stream = BufReader::new(stream);
         if self.fails() {
-            let reply = *self.draws().pick(&["421 busy\r\n", "554 no service\r\n"]);
+            let reply = *self.rng().pick(&["421 busy\r\n", "554 no service\r\n"]);
             return stream.write_all(reply.as_bytes()).await;
         }
         stream.write_all(b"220-outside\r\n220 ready\r\n").await?;
 
-        let offers_plain = self.draws().chance(0.5);
-        let is_failing = self.world.now() < self.world.horizon() && self.draws().chance(0.25);
-        let fails_after = is_failing.then(|| self.draws().range(0, 7));
+        let offers_plain = self.rng().chance(0.5);
+        let is_failing = self.world.now() < self.world.horizon() && self.rng().chance(0.25);
+        let fails_after = is_failing.then(|| self.rng().range(0, 7));
         let mut session = Session {
             stage: Stage::Connected,
             offers_plain,
@@ -157,7 +157,7 @@ impl Outside {
             (Stage::User | Stage::Password, _) if fails => (Stage::Done, "535 locked for now"),
             _ if fails => {
                 let replies = ["451 try again", "530 authentication required"];
-                (Stage::Done, *self.draws().pick(&replies))
+                (Stage::Done, *self.rng().pick(&replies))
             }
             (Stage::Connected, _) if command.starts_with("EHLO ") && session.offers_plain => (
                 Stage::Greeted,

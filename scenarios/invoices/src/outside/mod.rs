@@ -13,7 +13,7 @@ use super::{OUTSIDE, check::Violation};
 use holdfast_host::{BoxFuture, Host};
 use holdfast_node::http::{Handler, HttpLimits, ReplyBody, Server, call::json_reply};
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
 };
 use http::{Request, Response, StatusCode, request::Parts};
@@ -42,7 +42,7 @@ pub struct State {
 /// The machine that runs the external services.
 pub struct Outside {
     world: World,
-    draws: Mutex<Draws>,
+    rng: Mutex<SeededRng>,
     failure_rate: f64,
     state: Mutex<State>,
 }
@@ -50,11 +50,11 @@ pub struct Outside {
 impl Outside {
     /// Starts the services. They run until the simulation ends.
     pub fn serve(world: &World) -> Arc<Outside> {
-        let mut draws = Draws::new(world.plan().seed, Domain::Workload, OUTSIDE);
+        let mut rng = SeededRng::new(world.plan().seed, Domain::Workload, OUTSIDE);
         let outside = Arc::new(Outside {
             world: world.clone(),
-            failure_rate: *draws.pick(&[0.02, 0.07, 0.15]),
-            draws: Mutex::new(draws),
+            failure_rate: *rng.pick(&[0.02, 0.07, 0.15]),
+            rng: Mutex::new(rng),
             state: Mutex::default(),
         });
         let own = outside.clone();
@@ -87,18 +87,18 @@ impl Outside {
         self.state.lock().expect("no panic under this lock")
     }
 
-    fn draws(&self) -> MutexGuard<'_, Draws> {
-        self.draws.lock().expect("no panic under this lock")
+    fn rng(&self) -> MutexGuard<'_, SeededRng> {
+        self.rng.lock().expect("no panic under this lock")
     }
 
     /// Decides whether to inject a failure. None is injected after the last fault.
     fn fails(&self) -> bool {
-        self.world.now() < self.world.horizon() && self.draws().chance(self.failure_rate)
+        self.world.now() < self.world.horizon() && self.rng().chance(self.failure_rate)
     }
 
     fn transient_error(&self) -> Reply {
         let error = |kind: &str, code: &str| json!({"error": {"type": kind, "code": code, "message": "try again"}});
-        let (status, body) = match self.draws().range(0, 8) {
+        let (status, body) = match self.rng().range(0, 8) {
             // These statuses would otherwise mean a definite rejection. The first is from a proxy.
             0 => (404, Value::Null),
             1 => (400, error("api_error", "")),
@@ -127,7 +127,7 @@ impl Outside {
 
         // The most dangerous response to lose is the one that reports a payment.
         let is_payment = reply.1["status"] == "succeeded";
-        let is_lost = self.fails() || (is_payment && self.draws().chance(0.25));
+        let is_lost = self.fails() || (is_payment && self.rng().chance(0.25));
         if !is_lost {
             return reply;
         }

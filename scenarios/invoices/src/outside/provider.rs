@@ -191,7 +191,7 @@ impl Outside {
             ensure(first == request, "charges", || {
                 format!("idempotency key {key}: expected {first}, got {request}")
             })?;
-            if reply.0.is_server_error() || self.draws().chance(0.4) {
+            if reply.0.is_server_error() || self.rng().chance(0.4) {
                 return Ok(reply);
             }
         }
@@ -203,7 +203,7 @@ impl Outside {
         );
         // An internal error occurs before or after the request has had its effect.
         let is_failing = self.fails();
-        let has_effect = !is_failing || self.draws().chance(0.5);
+        let has_effect = !is_failing || self.rng().chance(0.5);
         let mut reply = match path {
             _ if !has_effect => Reply::default(),
             ["v1", "payment_intents"] => self.create_intent(host, &form),
@@ -270,7 +270,7 @@ impl Outside {
         let state = &mut self.state().provider;
         let intent = &mut state.intents[index];
         if intent["status"] == "processing" {
-            let status = *self.draws().pick(&[
+            let status = *self.rng().pick(&[
                 "processing",
                 "succeeded",
                 "succeeded",
@@ -305,7 +305,7 @@ impl Outside {
         }
         state.confirmed.push(index);
 
-        let status = match self.draws().range(0, 20) {
+        let status = match self.rng().range(0, 20) {
             0..2 => "requires_payment_method",
             2 => "requires_action",
             3..6 => "processing",
@@ -345,7 +345,7 @@ impl Outside {
         if !lists.events.iter().any(|known| known["id"] == event["id"]) {
             lists.add_event(event.clone());
         }
-        if self.draws().chance(0.5) {
+        if self.rng().chance(0.5) {
             host.spawn("provider-event", self.clone().report(host.clone(), event));
         }
     }
@@ -355,10 +355,10 @@ impl Outside {
         let endpoints = endpoints(self.world.plan().nodes);
         let mut accepted = 0;
         for _ in 0..2 {
-            let delay = self.draws().magnitude(1, 1_500);
+            let delay = self.rng().magnitude(1, 1_500);
             host.sleep(Duration::from_millis(delay)).await;
 
-            let node = self.draws().range(0, endpoints.len() as u64) as usize;
+            let node = self.rng().range(0, endpoints.len() as u64) as usize;
             let client = Client::new(
                 &host,
                 ClientConfig::single_attempt(vec![endpoints[node].clone()]),

@@ -79,7 +79,7 @@ impl Outside {
             state.inbox.entry(key).or_default().push_back(event);
         }
         Ok((
-            *self.draws().pick(&[StatusCode::OK, StatusCode::ACCEPTED]),
+            *self.rng().pick(&[StatusCode::OK, StatusCode::ACCEPTED]),
             Value::Null,
         ))
     }

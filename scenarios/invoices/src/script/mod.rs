@@ -256,8 +256,8 @@ impl Interpreter {
                 actual.clone()
             }
             (Value::String(pattern), _) if pattern.starts_with('~') => {
-                let whole = actual.as_str().map_or(actual.to_string(), str::to_owned);
-                let has_all = |parts: &str| parts.split('&').all(|part| whole.contains(part));
+                let string = actual.as_str().map_or(actual.to_string(), str::to_owned);
+                let has_all = |parts: &str| parts.split('&').all(|part| string.contains(part));
                 let matches = pattern[1..].split('|').any(has_all);
                 if matches { actual } else { expected }.clone()
             }

@@ -13,7 +13,7 @@ use crate::{
 use holdfast_harness::cluster;
 use holdfast_host::Host;
 use holdfast_node::client::{Call, Effect};
-use holdfast_sim::draw::{Domain, Draws};
+use holdfast_sim::draw::{Domain, SeededRng};
 use http::Method;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -104,20 +104,20 @@ impl User {
 
     /// Checks the e-invoices of some documents and a part of the validation, which steps reach too rarely.
     async fn audit_files(&mut self) -> Check {
-        let mut draws = Draws::new(self.world.plan().seed, Domain::Workload, crate::SWARM + 1);
+        let mut rng = SeededRng::new(self.world.plan().seed, Domain::Workload, crate::SWARM + 1);
         let invoices = &self.model.invoices;
         let is_issued =
             |index: &usize| invoices[*index].number.is_some() && !invoices[*index].is_deleted;
         let mut issued = Vec::from_iter((0..invoices.len()).filter(is_issued));
-        draws.shuffle(&mut issued);
+        rng.shuffle(&mut issued);
 
         for index in issued.into_iter().take(MAX_EXPORTS) {
-            for format in ["ubl", "cii", *draws.pick(&PROFILES)] {
-                self.export(index, format, &mut draws).await?;
+            for format in ["ubl", "cii", *rng.pick(&PROFILES)] {
+                self.export(index, format, &mut rng).await?;
             }
         }
-        self.read_reports(&mut draws).await?;
-        self.send_malformed(&mut draws).await
+        self.read_reports(&mut rng).await?;
+        self.send_malformed(&mut rng).await
     }
 
     /// Follows the manual's procedure. Nothing was billed after the backup, so no subscription must be cancelled.
@@ -132,8 +132,8 @@ impl User {
         self.resume().await?;
 
         let draft = json!({"customer": "customer-probe", "lines": [{"name": "Probe", "price": "1"}], "finalize": true});
-        let mut draws = Draws::new(self.world.plan().seed, Domain::Workload, crate::SWARM);
-        self.create_from(draft, &mut draws).await
+        let mut rng = SeededRng::new(self.world.plan().seed, Domain::Workload, crate::SWARM);
+        self.create_from(draft, &mut rng).await
     }
 
     /// Waits until all tasks have ended.

@@ -13,7 +13,7 @@ use crate::{
     model::{Invoice, OPENING_BALANCE, Transfer, amounts::decimal, calendar::date, items, text},
 };
 use holdfast_node::client::{Call, Effect};
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use http::Method;
 use serde_json::{Value, json};
 
@@ -29,13 +29,13 @@ fn line_json(transfer: &Transfer) -> Value {
 }
 
 impl User {
-    fn transfer(&self, index: usize, draws: &mut Draws) -> Transfer {
+    fn transfer(&self, index: usize, rng: &mut SeededRng) -> Transfer {
         let invoice = &self.model.invoices[index];
         let owed = invoice.unsettled().max(1);
         let mut transfer = Transfer {
             state: "unmatched",
             day: self.model.today,
-            amount: offset(draws, &[owed, owed, owed / 3 + 1]),
+            amount: offset(rng, &[owed, owed, owed / 3 + 1]),
             currency: invoice.document.currency.clone(),
             payer: text(&invoice.document.fields["buyer"]["name"]).to_owned(),
             text: format!("Transfer {}", self.step),
@@ -52,7 +52,7 @@ impl User {
         };
         let second = (0..self.model.invoices.len()).find(is_second);
 
-        match (draws.range(0, 12), second) {
+        match (rng.range(0, 12), second) {
             (0..2, _) => transfer.mentions.clear(),
             (2, _) => {
                 transfer.mentions.clear();
@@ -64,7 +64,7 @@ impl User {
             (3..5 | 10, _) => {
                 transfer.mentions.clear();
                 transfer.payer = "Unknown Payer".to_owned();
-                transfer.amount += offset(draws, &[0, 900]);
+                transfer.amount += offset(rng, &[0, 900]);
             }
             (5, _) => transfer.amount = invoice.unsettled() + 1,
             (6, _) => {
@@ -76,18 +76,16 @@ impl User {
                 .to_owned()
             }
             (7, _) if invoice.received() > 0 => {
-                transfer.amount = -offset(draws, &[invoice.received(), invoice.received() + 1, 1])
+                transfer.amount = -offset(rng, &[invoice.received(), invoice.received() + 1, 1])
             }
             (8..10, Some(second)) => {
                 transfer.mentions.push(second);
                 transfer.amount = invoice.unsettled() + self.model.invoices[second].unsettled()
-                    - offset(draws, &[0, 0, 1]);
+                    - offset(rng, &[0, 0, 1]);
                 transfer.amount = transfer.amount.max(1);
             }
             // A third party or another customer pays.
-            (11, _) => {
-                transfer.payer = (*draws.pick(&["Parent Company", "Kreis Druck"])).to_owned()
-            }
+            (11, _) => transfer.payer = (*rng.pick(&["Parent Company", "Kreis Druck"])).to_owned(),
             _ => {}
         }
 
@@ -96,7 +94,7 @@ impl User {
                 .number
                 .as_deref()
                 .unwrap_or_default();
-            let separator = *draws.pick(&["-", " ", "/"]);
+            let separator = *rng.pick(&["-", " ", "/"]);
             transfer.text += &format!(" for {}", number.replace('-', separator).to_lowercase());
         }
         transfer
@@ -126,12 +124,12 @@ impl User {
     }
 
     /// Chooses the transfers of a file that ends with the latest one. Returns their indexes and the file's content.
-    fn statement(&self, format: &'static str, draws: &mut Draws) -> (Vec<usize>, Statement) {
+    fn statement(&self, format: &'static str, rng: &mut SeededRng) -> (Vec<usize>, Statement) {
         let all = &self.model.transfers;
         let currency = &all[all.len() - 1].currency;
         let mut earlier =
             Vec::from_iter((0..all.len()).filter(|line| all[*line].currency == *currency));
-        let mut lines = earlier.split_off(draws.bits() as usize % earlier.len());
+        let mut lines = earlier.split_off(rng.bits() as usize % earlier.len());
 
         // A file has whole days, and leaves no gap. It also has all transfers of one amount: without a bank reference,
         // only their count tells a new one from an old one in another format.
@@ -192,24 +190,24 @@ impl User {
     }
 
     /// Imports a statement with one new transfer, after some that an earlier statement had.
-    pub(super) async fn import_statement(&mut self, draws: &mut Draws) -> Check {
+    pub(super) async fn import_statement(&mut self, rng: &mut SeededRng) -> Check {
         self.settle_all().await?;
-        let index = self.pick(draws, |invoice| {
+        let index = self.pick(rng, |invoice| {
             is_payable_by_bank(invoice) && invoice.unsettled() > 0
         });
         let Some(index) = index.filter(|index| is_payable_by_bank(&self.model.invoices[*index]))
         else {
             return Ok(());
         };
-        let format = *draws.pick(&statements::FORMATS);
-        let transfer = self.transfer(index, draws);
+        let format = *rng.pick(&statements::FORMATS);
+        let transfer = self.transfer(index, rng);
         // CSV has no mark for a reversal.
-        let is_reversal = !format.starts_with("csv") && draws.chance(0.25);
+        let is_reversal = !format.starts_with("csv") && rng.chance(0.25);
         let transfer = self.reversal().filter(|_| is_reversal).unwrap_or(transfer);
         let subject = format!("{format} statement with `{}`", transfer.text);
         let latest = self.model.transfers.len();
         self.model.transfers.push(transfer);
-        let (lines, statement) = self.statement(format, draws);
+        let (lines, statement) = self.statement(format, rng);
 
         let call = upload(Method::POST, "/statements", statements::write(&statement));
         let reply = self.api.expect(&call).await?;
@@ -230,7 +228,7 @@ impl User {
             compare("exactly-once", &subject, &json!({"new": 1}), &reply)?;
         }
 
-        if draws.chance(0.3) {
+        if rng.chance(0.3) {
             let reply = self.api.expect(&call).await?;
             self.check_lines(&subject, &lines, &reply)?;
             compare("exactly-once", &subject, &json!({"new": 0}), &reply)?;
@@ -247,8 +245,8 @@ impl User {
     }
 
     /// Undoes the match of a line, which may have none.
-    async fn unmatch(&mut self, draws: &mut Draws) -> Check {
-        let state = *draws.pick(&["matched", "matched", "matched", "unmatched"]);
+    async fn unmatch(&mut self, rng: &mut SeededRng) -> Check {
+        let state = *rng.pick(&["matched", "matched", "matched", "unmatched"]);
         let mut transfers = self.model.transfers.iter();
         let Some(line) = transfers.rposition(|transfer| transfer.state == state) else {
             return Ok(());
@@ -272,12 +270,12 @@ impl User {
     }
 
     /// Assigns or dismisses a line, or undoes a match.
-    pub(super) async fn assign(&mut self, draws: &mut Draws) -> Check {
-        if draws.chance(0.25) {
-            return self.unmatch(draws).await;
+    pub(super) async fn assign(&mut self, rng: &mut SeededRng) -> Check {
+        if rng.chance(0.25) {
+            return self.unmatch(rng).await;
         }
 
-        let is_any = draws.chance(0.2);
+        let is_any = rng.chance(0.2);
         let Some(line) = self.model.transfers.iter().rposition(|transfer| {
             transfer.state == "unmatched" || (is_any && transfer.state != "outgoing")
         }) else {
@@ -290,16 +288,16 @@ impl User {
                 .mentions
                 .first()
                 .copied()
-                .filter(|_| draws.chance(0.7)),
+                .filter(|_| rng.chance(0.7)),
         );
-        for _ in 0..offset(draws, &[0, 1, 1, 2]) {
-            let index = self.pick(draws, is_payable_by_bank);
+        for _ in 0..offset(rng, &[0, 1, 1, 2]) {
+            let index = self.pick(rng, is_payable_by_bank);
             invoices.extend(index.filter(|index| {
                 !invoices.contains(index) && !self.model.invoices[*index].is_deleted
             }));
         }
 
-        let names = Vec::from_iter(invoices.iter().map(|index| self.name(*index, draws)));
+        let names = Vec::from_iter(invoices.iter().map(|index| self.name(*index, rng)));
         let (verb, body) = if names.is_empty() {
             ("dismiss", Value::Null)
         } else {
@@ -321,8 +319,8 @@ impl User {
         Ok(())
     }
 
-    pub(super) async fn read_bank_lines(&mut self, draws: &mut Draws) -> Check {
-        let state = *draws.pick(&["unmatched", "matched", "dismissed"]);
+    pub(super) async fn read_bank_lines(&mut self, rng: &mut SeededRng) -> Check {
+        let state = *rng.pick(&["unmatched", "matched", "dismissed"]);
         let filter = if state == "unmatched" {
             String::new()
         } else {
@@ -330,7 +328,7 @@ impl User {
         };
         let actual = self
             .api
-            .list("/bank-lines", draws.range(1, 4), &filter)
+            .list("/bank-lines", rng.range(1, 4), &filter)
             .await?;
         let expected = self
             .model

@@ -16,7 +16,7 @@ use crate::{
     },
     outside::{SENDER, WEB},
 };
-use holdfast_sim::{clock::WORLD_BEGINS, draw::Draws};
+use holdfast_sim::{clock::WORLD_BEGINS, draw::SeededRng};
 use http::Method;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -60,59 +60,59 @@ fn customer(id: &str) -> Value {
     }
 }
 
-fn product(id: &str, draws: &mut Draws) -> Value {
-    let prices = json!({"EUR": price(draws), "CHF": price(draws), "JPY": price(draws)});
+fn product(id: &str, rng: &mut SeededRng) -> Value {
+    let prices = json!({"EUR": price(rng), "CHF": price(rng), "JPY": price(rng)});
     let mut product = json!({"name": format!("Deluxe {id}"), "prices": prices});
-    maybe(&mut product, "tax", 0.6, draws, |draws| {
-        one_of(draws, &["7", "reduced", "changing", ""])
+    maybe(&mut product, "tax", 0.6, rng, |rng| {
+        one_of(rng, &["7", "reduced", "changing", ""])
     });
     product
 }
 
-fn customer_update(draws: &mut Draws) -> Value {
-    match draws.range(0, 10) {
-        7 => json!({"peppol_id": one_of(draws, &["", "9930:DE811907980"])}),
-        8 => json!({*draws.pick(&["city", "postcode", "buyer_reference"]): ""}),
-        0 => json!({"email": one_of(draws, &["", "new@buyer.example"])}),
-        1 => json!({"tax": if draws.chance(0.5) { tax(draws) } else { json!("") }}),
-        2 => json!({"name": one_of(draws, &["Renamed Ltd", ""])}),
-        3 => json!({"due_days": offset(draws, &[0, 2, 10]), "language": "fr"}),
-        4 => json!({"stripe_customer": one_of(draws, &["", "cus_3"]), "stripe_payment_method": ""}),
-        5 => json!({"vat_id": one_of(draws, &["", "ATU13585627"])}),
-        6 => json!({"currency": one_of(draws, &["EUR", "CHF"])}),
+fn customer_update(rng: &mut SeededRng) -> Value {
+    match rng.range(0, 10) {
+        7 => json!({"peppol_id": one_of(rng, &["", "9930:DE811907980"])}),
+        8 => json!({*rng.pick(&["city", "postcode", "buyer_reference"]): ""}),
+        0 => json!({"email": one_of(rng, &["", "new@buyer.example"])}),
+        1 => json!({"tax": if rng.chance(0.5) { tax(rng) } else { json!("") }}),
+        2 => json!({"name": one_of(rng, &["Renamed Ltd", ""])}),
+        3 => json!({"due_days": offset(rng, &[0, 2, 10]), "language": "fr"}),
+        4 => json!({"stripe_customer": one_of(rng, &["", "cus_3"]), "stripe_payment_method": ""}),
+        5 => json!({"vat_id": one_of(rng, &["", "ATU13585627"])}),
+        6 => json!({"currency": one_of(rng, &["EUR", "CHF"])}),
         _ => json!({"stripe_payment_method": "pm_2"}),
     }
 }
 
-fn seller_update(draws: &mut Draws) -> Value {
-    match draws.range(0, 6) {
+fn seller_update(rng: &mut SeededRng) -> Value {
+    match rng.range(0, 6) {
         4 => {
             let codes = [
                 ("sort_code", "12-34-56"),
                 ("routing_number", "021000021"),
                 ("bank_code", "062-000"),
             ];
-            let (name, code) = *draws.pick(&codes);
+            let (name, code) = *rng.pick(&codes);
             let mut fields = json!({"account_number": "7".repeat(40), "sort_code": "", "routing_number": "", "bank_code": ""});
             fields[name] = json!(code);
             fields
         }
-        0..2 => json!({"reminders": one_of(draws, &["", "1", "1,2,3", "2,5", "3,10"])}),
+        0..2 => json!({"reminders": one_of(rng, &["", "1", "1,2,3", "2,5", "3,10"])}),
         2 => {
-            json!({"due_days": offset(draws, &[0, 3, 7]), "language": one_of(draws, &["en", "fr"])})
+            json!({"due_days": offset(rng, &[0, 3, 7]), "language": one_of(rng, &["en", "fr"])})
         }
         3 => {
-            json!({"tax": one_of(draws, &["19", "20"]), "currency": one_of(draws, &["EUR", "CHF"])})
+            json!({"tax": one_of(rng, &["19", "20"]), "currency": one_of(rng, &["EUR", "CHF"])})
         }
         _ => {
-            json!({"note": one_of(draws, &["", "Closed in August"]), "terms": one_of(draws, &["", "Net"])})
+            json!({"note": one_of(rng, &["", "Closed in August"]), "terms": one_of(rng, &["", "Net"])})
         }
     }
 }
 
 impl User {
-    pub(super) async fn set_up(&mut self, draws: &mut Draws) -> Check {
-        let (time_zone, hours) = *draws.pick(&TIME_ZONES);
+    pub(super) async fn set_up(&mut self, rng: &mut SeededRng) -> Check {
+        let (time_zone, hours) = *rng.pick(&TIME_ZONES);
         let seconds = WORLD_BEGINS.as_nanos() / SECOND + self.world.now().as_secs();
         self.model.today = (seconds as i64 + hours * 3_600) / 86_400;
 
@@ -120,9 +120,9 @@ impl User {
             "name": "Seller", "country": "DE", "vat_id": "DE123456789", "registration": "HRB 1", "email": SENDER,
             "iban": "DE89370400440532013000", "tax": "19", "reminders": "1,3", "time_zone": time_zone,
         });
-        maybe(&mut seller, "due_days", 0.8, draws, |_| json!(3));
+        maybe(&mut seller, "due_days", 0.8, rng, |_| json!(3));
         for (name, value) in SELLER_DETAILS {
-            if draws.chance(0.7) && !self.world.is_shared_by_workloads() {
+            if rng.chance(0.7) && !self.world.is_shared_by_workloads() {
                 seller[name] = json!(value);
             }
         }
@@ -133,10 +133,10 @@ impl User {
             &json!({"mode": if self.model.is_credit_automatic { "automatic" } else { "manual" }}),
         );
         self.api.expect(&policy).await?;
-        if draws.chance(0.3) && !self.world.is_shared_by_workloads() {
+        if rng.chance(0.3) && !self.world.is_shared_by_workloads() {
             seller["tax_currency"] = json!("EUR");
             for currency in ["CHF", "JPY", "ISK"] {
-                self.set_exchange_rate(currency, draws).await?;
+                self.set_exchange_rate(currency, rng).await?;
             }
         }
         self.set("seller", "", &seller).await?;
@@ -152,7 +152,7 @@ impl User {
         self.resume().await?;
 
         for id in ["reduced", "changing"] {
-            let rate = self.rate(id, draws);
+            let rate = self.rate(id, rng);
             self.set("rates", id, &rate).await?;
         }
         let parts: Value = STACKED
@@ -169,7 +169,7 @@ impl User {
             self.set("customers", id, &customer(id)).await?;
         }
         for id in PRODUCTS {
-            self.set("products", id, &product(id, draws)).await?;
+            self.set("products", id, &product(id, rng)).await?;
         }
         self.set("series", "retail", &json!({"pattern": "RET-{000}-X"}))
             .await?;
@@ -226,9 +226,9 @@ impl User {
         .map(drop)
     }
 
-    async fn set_exchange_rate(&mut self, currency: &str, draws: &mut Draws) -> Check {
-        let day = self.model.today + offset(draws, &[-31, -30, -5, -5, 0, 1]);
-        let rate = json!({"rate": decimal(draws.range(50, 20_000) as i64, SCALE)});
+    async fn set_exchange_rate(&mut self, currency: &str, rng: &mut SeededRng) -> Check {
+        let day = self.model.today + offset(rng, &[-31, -30, -5, -5, 0, 1]);
+        let rate = json!({"rate": decimal(rng.range(50, 20_000) as i64, SCALE)});
         self.set(
             EXCHANGE_RATES,
             &format!("{currency}-EUR-{}", date(day)),
@@ -237,54 +237,54 @@ impl User {
         .await
     }
 
-    fn rate(&self, id: &str, draws: &mut Draws) -> Value {
-        let mut rate = json!({"percent": one_of(draws, &["7", "8.1", "16"])});
+    fn rate(&self, id: &str, rng: &mut SeededRng) -> Value {
+        let mut rate = json!({"percent": one_of(rng, &["7", "8.1", "16"])});
         if id == "changing" {
-            let soon = self.model.today + offset(draws, &[0, 1, 2]);
+            let soon = self.model.today + offset(rng, &[0, 1, 2]);
             rate["changes"] = json!({date(soon): "21", date(soon + 7): "23"});
         }
         rate
     }
 
-    pub(super) async fn edit_catalog(&mut self, draws: &mut Draws) -> Check {
-        if !self.model.seller()["tax_currency"].is_null() && draws.chance(0.3) {
-            let currency = *draws.pick(&CURRENCIES[1..]);
-            return self.set_exchange_rate(currency, draws).await;
+    pub(super) async fn edit_catalog(&mut self, rng: &mut SeededRng) -> Check {
+        if !self.model.seller()["tax_currency"].is_null() && rng.chance(0.3) {
+            let currency = *rng.pick(&CURRENCIES[1..]);
+            return self.set_exchange_rate(currency, rng).await;
         }
-        let (collection, id) = match draws.range(0, 12) {
-            0..4 => ("customers", *draws.pick(&CUSTOMERS)),
-            4..6 => ("products", *draws.pick(&PRODUCTS)),
-            6..8 => ("rates", *draws.pick(&["reduced", "changing"])),
-            8..10 => return self.edit_series(draws).await,
-            _ => return self.set("seller", "", &seller_update(draws)).await,
+        let (collection, id) = match rng.range(0, 12) {
+            0..4 => ("customers", *rng.pick(&CUSTOMERS)),
+            4..6 => ("products", *rng.pick(&PRODUCTS)),
+            6..8 => ("rates", *rng.pick(&["reduced", "changing"])),
+            8..10 => return self.edit_series(rng).await,
+            _ => return self.set("seller", "", &seller_update(rng)).await,
         };
-        if draws.chance(0.15) {
+        if rng.chance(0.15) {
             self.remove(collection, id).await?;
-            if draws.chance(0.5) {
+            if rng.chance(0.5) {
                 return Ok(());
             }
         }
 
         let is_missing = self.model.record(collection, id).is_null();
         let fields = match collection {
-            "customers" if draws.chance(if is_missing { 0.9 } else { 0.25 }) => customer(id),
-            "customers" => customer_update(draws),
-            "products" => product(id, draws),
-            _ => self.rate(id, draws),
+            "customers" if rng.chance(if is_missing { 0.9 } else { 0.25 }) => customer(id),
+            "customers" => customer_update(rng),
+            "products" => product(id, rng),
+            _ => self.rate(id, rng),
         };
         self.set(collection, id, &fields).await
     }
 
-    async fn edit_series(&mut self, draws: &mut Draws) -> Check {
+    async fn edit_series(&mut self, rng: &mut SeededRng) -> Check {
         let all = ["invoice", "credit-note", "retail", "monthly"];
-        let id = *draws.pick(&all[usize::from(self.world.is_shared_by_workloads())..]);
-        let fields = if draws.chance(0.25) {
-            json!({"pattern": one_of(draws, &["RE-{year}-{0000}", "RET-{000}-X"])})
+        let id = *rng.pick(&all[usize::from(self.world.is_shared_by_workloads())..]);
+        let fields = if rng.chance(0.25) {
+            json!({"pattern": one_of(rng, &["RE-{year}-{0000}", "RET-{000}-X"])})
         } else {
             let last = self
                 .model
                 .last_counter(self.model.pattern(id).unwrap_or_default());
-            json!({"first": (last + offset(draws, &[0, 1, 2, 98])).max(1)})
+            json!({"first": (last + offset(rng, &[0, 1, 2, 98])).max(1)})
         };
         self.set("series", id, &fields).await
     }
@@ -294,7 +294,7 @@ impl User {
         self.set("webhooks", id, &fields).await
     }
 
-    pub(super) async fn edit_webhook(&mut self, draws: &mut Draws) -> Check {
+    pub(super) async fn edit_webhook(&mut self, rng: &mut SeededRng) -> Check {
         let kinds = [
             "invoice.finalized",
             "invoice.paid",
@@ -302,14 +302,14 @@ impl User {
             "invoice.credited",
             "credit_note.issued",
         ];
-        let events = Vec::from_iter(kinds.into_iter().filter(|_| draws.chance(0.4)));
+        let events = Vec::from_iter(kinds.into_iter().filter(|_| rng.chance(0.4)));
         let mut fields = json!({"events": events});
         let extra = self.model.records["webhooks"]
             .keys()
             .find(|id| *id != "shop")
             .cloned();
 
-        match (draws.range(0, 4), extra) {
+        match (rng.range(0, 4), extra) {
             (0, _) => {
                 // The outage outlasts the outbox's own retries.
                 self.outside.state().webhooks.down_until =
@@ -317,7 +317,7 @@ impl User {
                 Ok(())
             }
             (_, None) => {
-                maybe(&mut fields, "secret", 0.5, draws, |_| {
+                maybe(&mut fields, "secret", 0.5, rng, |_| {
                     json!(format!("whsec_{}", "c2VjcmV0".repeat(4)))
                 });
                 self.add_webhook(&format!("hook-{}", self.step), fields)
@@ -336,8 +336,8 @@ impl User {
     }
 
     /// Reads the records of a collection, as a list and one by one.
-    pub(super) async fn read_catalog(&mut self, draws: &mut Draws) -> Check {
-        let collection = *draws.pick(&[
+    pub(super) async fn read_catalog(&mut self, rng: &mut SeededRng) -> Check {
+        let collection = *rng.pick(&[
             "seller",
             "customers",
             "products",
@@ -362,7 +362,7 @@ impl User {
 
         let mut listed = self
             .api
-            .list(&format!("/{collection}"), draws.range(1, 4), "")
+            .list(&format!("/{collection}"), rng.range(1, 4), "")
             .await?;
         listed.retain(|record| {
             collection != "customers" || text(&record["id"]).starts_with("customer-")

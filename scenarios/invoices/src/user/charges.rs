@@ -11,7 +11,7 @@ use crate::{
     model::{ChargeResult, Invoice, invalid, items, text},
     outside::provider::{EVENT_SECRET, Stall, WITHOUT_DEFAULT, default_method, event, units},
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -104,20 +104,20 @@ impl User {
         })
     }
 
-    pub(super) async fn collect(&mut self, draws: &mut Draws) -> Check {
-        let index = self.pick(draws, |invoice| {
+    pub(super) async fn collect(&mut self, rng: &mut SeededRng) -> Check {
+        let index = self.pick(rng, |invoice| {
             invoice.open() > 0 || invoice.status == "draft"
         });
         match index.filter(|index| is_collectable(&self.model.invoices[*index])) {
-            Some(index) => self.apply(Verb::Collect, index, Value::Null, draws).await,
+            Some(index) => self.apply(Verb::Collect, index, Value::Null, rng).await,
             None => Ok(()),
         }
     }
 
     /// Starts a charge while the provider stalls, and changes the invoice or its customer before the card is charged.
-    pub(super) async fn interrupt_charge(&mut self, draws: &mut Draws) -> Check {
+    pub(super) async fn interrupt_charge(&mut self, rng: &mut SeededRng) -> Check {
         self.settle_all().await?;
-        let Some(index) = self.pick(draws, |invoice| invoice.open() > 0) else {
+        let Some(index) = self.pick(rng, |invoice| invoice.open() > 0) else {
             return Ok(());
         };
         let invoice = &self.model.invoices[index];
@@ -129,18 +129,18 @@ impl User {
             return Ok(());
         }
 
-        let stall = *draws.pick(&[Stall::Everything, Stall::Intents, Stall::Intents]);
+        let stall = *rng.pick(&[Stall::Everything, Stall::Intents, Stall::Intents]);
         self.outside.state().provider.stall = stall;
-        self.apply(Verb::Collect, index, Value::Null, draws).await?;
+        self.apply(Verb::Collect, index, Value::Null, rng).await?;
         if stall == Stall::Intents {
             self.await_intent(index).await?;
         }
 
-        let pauses = draws.chance(0.15) && !self.world.is_shared_by_workloads();
+        let pauses = rng.chance(0.15) && !self.world.is_shared_by_workloads();
         if pauses {
             self.pause().await?;
         } else {
-            self.interrupt(index, draws).await?;
+            self.interrupt(index, rng).await?;
         }
         self.outside.state().provider.stall = Stall::Nothing;
         if pauses {
@@ -175,17 +175,17 @@ impl User {
         Ok(())
     }
 
-    async fn interrupt(&mut self, index: usize, draws: &mut Draws) -> Check {
+    async fn interrupt(&mut self, index: usize, rng: &mut SeededRng) -> Check {
         let invoice = &self.model.invoices[index];
-        let (verb, body) = match draws.range(0, 10) {
-            0..4 => (Verb::Pay, self.payment(index, invoice.open(), draws)),
-            4 => (Verb::Credit, self.credit_note(index, draws)),
+        let (verb, body) = match rng.range(0, 10) {
+            0..4 => (Verb::Pay, self.payment(index, invoice.open(), rng)),
+            4 => (Verb::Credit, self.credit_note(index, rng)),
             5 => (Verb::WriteOff, json!({})),
             6 => (Verb::Void, json!({})),
             7 => (Verb::Collect, Value::Null),
             _ => {
                 let customer = invoice.document.customer.clone();
-                let field = *draws.pick(&["stripe_customer", "stripe_payment_method"]);
+                let field = *rng.pick(&["stripe_customer", "stripe_payment_method"]);
                 let value = if field == "stripe_customer" {
                     "cus_4"
                 } else {
@@ -196,12 +196,12 @@ impl User {
                     .await;
             }
         };
-        self.apply(verb, index, body, draws).await
+        self.apply(verb, index, body, rng).await
     }
 
     /// Sends the event for a payment at the seller's own checkout, or an event that must have no effect.
-    pub(super) async fn checkout(&mut self, draws: &mut Draws) -> Check {
-        let Some(index) = self.pick(draws, |invoice| {
+    pub(super) async fn checkout(&mut self, rng: &mut SeededRng) -> Check {
+        let Some(index) = self.pick(rng, |invoice| {
             invoice.open() > 0 || invoice.status == "draft"
         }) else {
             return Ok(());
@@ -209,33 +209,33 @@ impl User {
         self.settle_overpaid().await?;
         self.settle(index).await?;
         let invoice = &self.model.invoices[index];
-        let currency = if draws.chance(0.1) {
+        let currency = if rng.chance(0.1) {
             "USD".to_owned()
         } else {
             invoice.document.currency.clone()
         };
         let amount = offset(
-            draws,
+            rng,
             &[invoice.open(), invoice.open(), invoice.open() / 2, 500],
         );
         let id = format!("pi_checkout_{}", self.step);
         let intent = json!({
             "id": id, "status": "succeeded", "currency": currency.to_lowercase(),
-            "amount": (amount + offset(draws, &[0, 100])) * units(&currency),
+            "amount": (amount + offset(rng, &[0, 100])) * units(&currency),
             "amount_received": amount * units(&currency),
-            "metadata": {"holdfast_invoice": self.name(index, draws)},
+            "metadata": {"holdfast_invoice": self.name(index, rng)},
         });
         let succeeded = event("payment_intent.succeeded", &intent);
 
-        if draws.chance(0.6) {
-            for _ in 0..draws.range(1, 3) {
+        if rng.chance(0.6) {
+            for _ in 0..rng.range(1, 3) {
                 let response = self.api.send_event(&succeeded, EVENT_SECRET, 0).await?;
                 let predicted = self.model.atomically(Some(index), |model| {
                     model.receive(index, &id, amount, &currency)
                 });
                 agree("Stripe event", predicted, response)?;
             }
-        } else if draws.chance(0.4) {
+        } else if rng.chance(0.4) {
             let response = self.api.send_event(&succeeded, "whsec_forged", 0).await?;
             agree::<()>(
                 "Stripe event",
@@ -244,10 +244,10 @@ impl User {
             )?;
         } else {
             let kind = one_of(
-                draws,
+                rng,
                 &["payment_intent.created", "payment_intent.payment_failed"],
             );
-            let age = offset(draws, &[0, 290, -290, 310, -310]);
+            let age = offset(rng, &[0, 290, -290, 310, -310]);
             let response = self
                 .api
                 .send_event(&event(text(&kind), &intent), EVENT_SECRET, age)

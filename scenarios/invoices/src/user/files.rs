@@ -11,7 +11,7 @@ use crate::{
         conflict, text,
     },
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use http::Method;
 use serde_json::Value;
 
@@ -32,25 +32,30 @@ fn is_charged(invoice: &Invoice, file: &str) -> bool {
 }
 
 impl User {
-    pub(super) async fn use_file(&mut self, draws: &mut Draws) -> Check {
-        let index = self.pick(draws, |invoice| invoice.number.is_some());
-        match (draws.range(0, 8), index) {
+    pub(super) async fn use_file(&mut self, rng: &mut SeededRng) -> Check {
+        let index = self.pick(rng, |invoice| invoice.number.is_some());
+        match (rng.range(0, 8), index) {
             (0, _) => self
                 .api
                 .expect(&upload(Method::PUT, "/logo", String::new()))
                 .await
                 .map(drop),
             (3.., Some(index)) if !self.model.invoices[index].is_deleted => {
-                let profile = *draws.pick(&PROFILES);
-                let format = *draws.pick(&["ubl", "cii", profile, profile, "html", "text"]);
-                self.export(index, format, draws).await
+                let profile = *rng.pick(&PROFILES);
+                let format = *rng.pick(&["ubl", "cii", profile, profile, "html", "text"]);
+                self.export(index, format, rng).await
             }
-            _ => self.read_sheets(draws).await,
+            _ => self.read_sheets(rng).await,
         }
     }
 
     /// Exports a document, and validates it if it is an e-invoice. PDFs depend on the build's features.
-    pub(super) async fn export(&mut self, index: usize, format: &str, draws: &mut Draws) -> Check {
+    pub(super) async fn export(
+        &mut self,
+        index: usize,
+        format: &str,
+        rng: &mut SeededRng,
+    ) -> Check {
         let is_xml = !matches!(format, "html" | "text");
         // The model does not know the seller's fields that other workloads set.
         if PROFILES.contains(&format) && self.world.is_shared_by_workloads() {
@@ -121,9 +126,9 @@ impl User {
             einvoice::check(&path, &shown["document"], &supplement, file)?;
         }
 
-        let is_damaged = draws.chance(0.3);
+        let is_corrupt = rng.chance(0.3);
         let mut file = file.to_owned();
-        if is_damaged {
+        if is_corrupt {
             file = file.replace(
                 &format!(">{payable}{element}"),
                 &format!(">987654{element}"),
@@ -133,19 +138,19 @@ impl User {
             .api
             .expect(&upload(Method::POST, "/validation", file))
             .await?;
-        ensure(verdict["is_valid"] == !is_damaged, "documents", || {
+        ensure(verdict["is_valid"] == !is_corrupt, "documents", || {
             format!(
                 "validation of {path}: expected `is_valid` to be {}, got {verdict}",
-                !is_damaged
+                !is_corrupt
             )
         })
     }
 
     /// Reads some sheets of lines, and creates an invoice from the last.
-    async fn read_sheets(&mut self, draws: &mut Draws) -> Check {
-        let mut draft = self.terms(draws);
+    async fn read_sheets(&mut self, rng: &mut SeededRng) -> Check {
+        let mut draft = self.terms(rng);
         for _ in 0..10 {
-            let (file, predicted) = sheets::draw(draws);
+            let (file, predicted) = sheets::draw(rng);
             let subject = format!("the sheet {file:?}");
             let response = self
                 .api
@@ -161,6 +166,6 @@ impl User {
                 draft["lines"] = sheet["draft"]["lines"].clone();
             }
         }
-        self.create_from(draft, draws).await
+        self.create_from(draft, rng).await
     }
 }

@@ -13,7 +13,7 @@ use crate::{
         conflict,
     },
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use http::Method;
 use serde_json::{Value, json};
 
@@ -89,35 +89,35 @@ impl Verb {
 }
 
 /// Returns an amount at, near or below `limit`, in either notation.
-pub fn amount_near(draws: &mut Draws, limit: i64, currency: &str) -> Value {
-    let amount = match draws.range(0, 10) {
+pub fn amount_near(rng: &mut SeededRng, limit: i64, currency: &str) -> Value {
+    let amount = match rng.range(0, 10) {
         0..2 => limit,
         2 => limit + 1,
         3 => limit - 1,
-        4 => offset(draws, &[0, 1, 1, limit + 500]),
+        4 => offset(rng, &[0, 1, 1, limit + 500]),
         5 => limit / 2,
-        _ => draws.range(1, limit.max(2) as u64) as i64,
+        _ => rng.range(1, limit.max(2) as u64) as i64,
     };
     let major = decimal(amount, decimals(currency));
-    match draws.range(0, 10) {
+    match rng.range(0, 10) {
         0 if decimals(currency) == 2 => json!(major.replace('.', ",")),
         0..3 => json!(major),
         _ => json!(amount),
     }
 }
 
-fn credit_line(draws: &mut Draws, invoice: &Invoice) -> Value {
+fn credit_line(rng: &mut SeededRng, invoice: &Invoice) -> Value {
     let lines = &invoice.document.amounts.lines;
-    let position = draws.range(0, lines.len().max(1) as u64) as usize;
+    let position = rng.range(0, lines.len().max(1) as u64) as usize;
     let Some(line) = lines.get(position).filter(|line| line.quantity > 0) else {
-        return json!({"line": offset(draws, &[0, lines.len() as i64 + 1])});
+        return json!({"line": offset(rng, &[0, lines.len() as i64 + 1])});
     };
-    match draws.range(0, 12) {
+    match rng.range(0, 12) {
         0..3 => json!({"line": position + 1}),
         3 => json!({"product": line.product.as_deref().unwrap_or("seat")}),
         4..7 => json!({"line": position + 1, "quantity": 1}),
         7 => {
-            json!({"line": position + 1, "quantity": decimal(line.quantity + offset(draws, &[0, ONE]), SCALE)})
+            json!({"line": position + 1, "quantity": decimal(line.quantity + offset(rng, &[0, ONE]), SCALE)})
         }
         8 => json!({"line": position + 1, "price": "3"}),
         9 => json!({"name": line.name.as_deref().unwrap_or("Unknown").to_uppercase()}),
@@ -126,16 +126,16 @@ fn credit_line(draws: &mut Draws, invoice: &Invoice) -> Value {
             json!({"name": "Delay", "price": "2", "tax": line.rate.percent_text()})
         }
         _ => {
-            json!({"name": "Delay", "price": "2", "tax": Some(tax(draws)).filter(|tax| tax != "changing")})
+            json!({"name": "Delay", "price": "2", "tax": Some(tax(rng)).filter(|tax| tax != "changing")})
         }
     }
 }
 
 impl User {
     /// Returns a document's id or number, in one of the forms that the service accepts.
-    pub(super) fn name(&self, index: usize, draws: &mut Draws) -> String {
+    pub(super) fn name(&self, index: usize, rng: &mut SeededRng) -> String {
         let invoice = &self.model.invoices[index];
-        match (draws.range(0, 8), &invoice.number) {
+        match (rng.range(0, 8), &invoice.number) {
             (0, _) => format!("id:{}", invoice.id),
             (1, Some(number)) => format!("number:{number}"),
             (2, Some(number)) => number.clone(),
@@ -149,14 +149,14 @@ impl User {
         verb: Verb,
         index: usize,
         body: Value,
-        draws: &mut Draws,
+        rng: &mut SeededRng,
     ) -> Check {
         let target = Some((verb, index));
-        self.execute(Request { target, body }, draws).await
+        self.execute(Request { target, body }, rng).await
     }
 
     /// Sends a request, and checks its response against the model.
-    async fn execute(&mut self, request: Request, draws: &mut Draws) -> Check {
+    async fn execute(&mut self, request: Request, rng: &mut SeededRng) -> Check {
         if self.model.is_credit_automatic || matches!(request.target, Some((Verb::ApplyCredit, _)))
         {
             self.settle_overpaid().await?;
@@ -169,7 +169,7 @@ impl User {
                 let name = if verb == Verb::Credit {
                     self.model.invoices[index].id.clone()
                 } else {
-                    self.name(index, draws)
+                    self.name(index, rng)
                 };
                 (method, format!("/{name}{suffix}"))
             }
@@ -178,7 +178,7 @@ impl User {
         let subject = format!("{method} /v1/invoices{path}");
         let call = self.api.with_key(call(method, &path, &request.body));
         let mut response = self.api.send(&call).await?;
-        if draws.chance(0.1) && response.is_ok() {
+        if rng.chance(0.1) && response.is_ok() {
             self.api.switch_node();
             response = self.api.send(&call).await?;
         }
@@ -242,135 +242,135 @@ impl User {
         compare("invoice-state", &subject, &summary, actual)
     }
 
-    pub(super) async fn create(&mut self, draws: &mut Draws) -> Check {
-        let mut body = self.draft(draws);
-        maybe(&mut body, "id", 0.9, draws, |_| {
+    pub(super) async fn create(&mut self, rng: &mut SeededRng) -> Check {
+        let mut body = self.draft(rng);
+        maybe(&mut body, "id", 0.9, rng, |_| {
             json!(format!("sale-{}", self.step))
         });
-        self.create_from(body, draws).await
+        self.create_from(body, rng).await
     }
 
-    pub(super) async fn create_from(&mut self, body: Value, draws: &mut Draws) -> Check {
-        self.execute(Request { target: None, body }, draws).await
+    pub(super) async fn create_from(&mut self, body: Value, rng: &mut SeededRng) -> Check {
+        self.execute(Request { target: None, body }, rng).await
     }
 
-    pub(super) async fn edit_draft(&mut self, draws: &mut Draws) -> Check {
-        let Some(index) = self.pick(draws, |invoice| invoice.status == "draft") else {
+    pub(super) async fn edit_draft(&mut self, rng: &mut SeededRng) -> Check {
+        let Some(index) = self.pick(rng, |invoice| invoice.status == "draft") else {
             return Ok(());
         };
-        let (verb, body) = match draws.range(0, 6) {
+        let (verb, body) = match rng.range(0, 6) {
             0 => (Verb::Delete, Value::Null),
-            1..3 => (Verb::Replace, json!({"draft": self.draft(draws)})),
+            1..3 => (Verb::Replace, json!({"draft": self.draft(rng)})),
             _ => (Verb::Finalize, Value::Null),
         };
-        self.apply(verb, index, body, draws).await
+        self.apply(verb, index, body, rng).await
     }
 
-    pub(super) async fn send(&mut self, draws: &mut Draws) -> Check {
-        if draws.chance(0.25)
-            && let Some(index) = self.pick(draws, |invoice| invoice.status == "overdue")
+    pub(super) async fn send(&mut self, rng: &mut SeededRng) -> Check {
+        if rng.chance(0.25)
+            && let Some(index) = self.pick(rng, |invoice| invoice.status == "overdue")
         {
-            return self.apply(Verb::Remind, index, Value::Null, draws).await;
+            return self.apply(Verb::Remind, index, Value::Null, rng).await;
         }
-        let Some(index) = self.pick(draws, |_| true) else {
+        let Some(index) = self.pick(rng, |_| true) else {
             return Ok(());
         };
-        let body = match draws.range(0, 10) {
+        let body = match rng.range(0, 10) {
             0..2 if self.model.invoices[index].status != "void" => json!({"by_hand": true}),
             2..4 => json!({"to": ["office@buyer.example", "boss@buyer.example"]}),
             4..6 => json!({"to": ["office@buyer.example", "unknown@buyer.example"]}),
             _ => json!({}),
         };
-        self.apply(Verb::Send, index, body, draws).await
+        self.apply(Verb::Send, index, body, rng).await
     }
 
     /// Generates a payment or a refund with an amount near `limit`.
-    pub(super) fn payment(&self, index: usize, limit: i64, draws: &mut Draws) -> Value {
+    pub(super) fn payment(&self, index: usize, limit: i64, rng: &mut SeededRng) -> Value {
         let currency = &self.model.invoices[index].document.currency;
         let mut body = json!({});
-        maybe(&mut body, "id", 0.7, draws, |_| {
+        maybe(&mut body, "id", 0.7, rng, |_| {
             json!(format!("payment-{}", self.step))
         });
-        maybe(&mut body, "amount", 0.8, draws, |draws| {
-            amount_near(draws, limit, currency)
+        maybe(&mut body, "amount", 0.8, rng, |rng| {
+            amount_near(rng, limit, currency)
         });
-        maybe(&mut body, "method", 0.6, draws, |draws| {
-            one_of(draws, &["bank", "cash", "card", "stripe", "other"])
+        maybe(&mut body, "method", 0.6, rng, |rng| {
+            one_of(rng, &["bank", "cash", "card", "stripe", "other"])
         });
-        maybe(&mut body, "date", 0.15, draws, |draws| {
-            self.some_date(draws, &[-20, -1, 31, 32])
+        maybe(&mut body, "date", 0.15, rng, |rng| {
+            self.some_date(rng, &[-20, -1, 31, 32])
         });
-        maybe(&mut body, "allow_overpayment", 0.3, draws, |_| json!(true));
+        maybe(&mut body, "allow_overpayment", 0.3, rng, |_| json!(true));
         body
     }
 
-    pub(super) async fn pay(&mut self, draws: &mut Draws) -> Check {
-        let Some(index) = self.pick(draws, |invoice| invoice.unsettled() > 0) else {
+    pub(super) async fn pay(&mut self, rng: &mut SeededRng) -> Check {
+        let Some(index) = self.pick(rng, |invoice| invoice.unsettled() > 0) else {
             return Ok(());
         };
-        let body = self.payment(index, self.model.invoices[index].unsettled(), draws);
-        self.apply(Verb::Pay, index, body, draws).await
+        let body = self.payment(index, self.model.invoices[index].unsettled(), rng);
+        self.apply(Verb::Pay, index, body, rng).await
     }
 
-    pub(super) async fn refund(&mut self, draws: &mut Draws) -> Check {
-        let Some(index) = self.pick(draws, |invoice| {
+    pub(super) async fn refund(&mut self, rng: &mut SeededRng) -> Check {
+        let Some(index) = self.pick(rng, |invoice| {
             invoice.received() > 0 || invoice.overpaid() > 0
         }) else {
             return Ok(());
         };
         let invoice = &self.model.invoices[index];
         let limit = offset(
-            draws,
+            rng,
             &[
                 invoice.received(),
                 invoice.overpaid().max(invoice.received()),
             ],
         );
-        let body = self.payment(index, limit, draws);
-        self.apply(Verb::Refund, index, body, draws).await
+        let body = self.payment(index, limit, rng);
+        self.apply(Verb::Refund, index, body, rng).await
     }
 
-    pub(super) fn credit_note(&self, index: usize, draws: &mut Draws) -> Value {
+    pub(super) fn credit_note(&self, index: usize, rng: &mut SeededRng) -> Value {
         let invoice = &self.model.invoices[index];
         let left = invoice
             .creditable
             .values()
             .map(|subtotal| subtotal.gross())
             .sum();
-        let mut body = match draws.range(0, 10) {
+        let mut body = match rng.range(0, 10) {
             0..2 => json!({}),
-            2..5 => json!({"amount": amount_near(draws, left, &invoice.document.currency)}),
+            2..5 => json!({"amount": amount_near(rng, left, &invoice.document.currency)}),
             _ => {
-                json!({"lines": Vec::from_iter((0..offset(draws, &[1, 1, 2])).map(|_| credit_line(draws, invoice)))})
+                json!({"lines": Vec::from_iter((0..offset(rng, &[1, 1, 2])).map(|_| credit_line(rng, invoice)))})
             }
         };
-        maybe(&mut body, "id", 0.85, draws, |_| {
+        maybe(&mut body, "id", 0.85, rng, |_| {
             json!(format!("credit-{}", self.step))
         });
-        maybe(&mut body, "reason", 0.3, draws, |_| json!("Damaged"));
-        maybe(&mut body, "issue_date", 0.1, draws, |draws| {
-            self.some_date(draws, &[-1, 0, 1])
+        maybe(&mut body, "reason", 0.3, rng, |_| json!("Damaged"));
+        maybe(&mut body, "issue_date", 0.1, rng, |rng| {
+            self.some_date(rng, &[-1, 0, 1])
         });
-        maybe(&mut body, "series", 0.1, draws, |draws| {
-            one_of(draws, &["retail", "missing"])
+        maybe(&mut body, "series", 0.1, rng, |rng| {
+            one_of(rng, &["retail", "missing"])
         });
-        maybe(&mut body, "send", 0.15, draws, |_| json!(true));
+        maybe(&mut body, "send", 0.15, rng, |_| json!(true));
         body
     }
 
-    pub(super) async fn credit(&mut self, draws: &mut Draws) -> Check {
-        let Some(index) = self.pick(draws, |invoice| {
+    pub(super) async fn credit(&mut self, rng: &mut SeededRng) -> Check {
+        let Some(index) = self.pick(rng, |invoice| {
             invoice.is_standing() && invoice.status != "credited"
         }) else {
             return Ok(());
         };
-        let body = self.credit_note(index, draws);
-        self.apply(Verb::Credit, index, body, draws).await
+        let body = self.credit_note(index, rng);
+        self.apply(Verb::Credit, index, body, rng).await
     }
 
     /// Pays an invoice with credit. If its customer has none, it often overpays another invoice first.
-    pub(super) async fn apply_credit(&mut self, draws: &mut Draws) -> Check {
-        let Some(index) = self.pick(draws, |invoice| invoice.open() > 0) else {
+    pub(super) async fn apply_credit(&mut self, rng: &mut SeededRng) -> Check {
+        let Some(index) = self.pick(rng, |invoice| invoice.open() > 0) else {
             return Ok(());
         };
         let invoices = &self.model.invoices;
@@ -385,29 +385,28 @@ impl User {
                 && invoices[*other].is_standing()
                 && account(&invoices[*other]) == account(&invoices[index])
         });
-        if let Some(sibling) = sibling.filter(|_| draws.chance(0.7)) {
+        if let Some(sibling) = sibling.filter(|_| rng.chance(0.7)) {
             let open = invoices[index].open();
             let amount =
-                invoices[sibling].unsettled() + offset(draws, &[1, open / 2, open, 2 * open]);
+                invoices[sibling].unsettled() + offset(rng, &[1, open / 2, open, 2 * open]);
             let body = json!({"amount": decimal(amount, decimals(&invoices[index].document.currency)), "allow_overpayment": true});
-            self.apply(Verb::Pay, sibling, body, draws).await?;
+            self.apply(Verb::Pay, sibling, body, rng).await?;
         }
-        self.apply(Verb::ApplyCredit, index, Value::Null, draws)
-            .await
+        self.apply(Verb::ApplyCredit, index, Value::Null, rng).await
     }
 
-    pub(super) async fn close(&mut self, draws: &mut Draws) -> Check {
-        let Some(index) = self.pick(draws, Invoice::is_standing) else {
+    pub(super) async fn close(&mut self, rng: &mut SeededRng) -> Check {
+        let Some(index) = self.pick(rng, Invoice::is_standing) else {
             return Ok(());
         };
-        let verb = *draws.pick(&[Verb::Void, Verb::WriteOff]);
-        self.apply(verb, index, json!({"reason": "Insolvent"}), draws)
+        let verb = *rng.pick(&[Verb::Void, Verb::WriteOff]);
+        self.apply(verb, index, json!({"reason": "Insolvent"}), rng)
             .await
     }
 
     /// Repeats an earlier request with a new idempotency key, sometimes with other content under the same id.
-    pub(super) async fn repeat(&mut self, draws: &mut Draws) -> Check {
-        let age = draws.magnitude(1, 30) as usize;
+    pub(super) async fn repeat(&mut self, rng: &mut SeededRng) -> Check {
+        let age = rng.magnitude(1, 30) as usize;
         let Some(mut request) = self
             .history
             .get(self.history.len().saturating_sub(age))
@@ -415,7 +414,7 @@ impl User {
         else {
             return Ok(());
         };
-        let is_altered = draws.chance(0.3);
+        let is_altered = rng.chance(0.3);
         match &mut request.target {
             None => {
                 // The id of a deleted draft is free again, but the model identifies documents by their ids.
@@ -433,18 +432,18 @@ impl User {
                 request.body = json!({})
             }
             Some((Verb::Credit, _)) if is_altered => request.body["reason"] = json!("Altered"),
-            Some((Verb::Pay, _)) if is_altered && draws.chance(0.5) => {
+            Some((Verb::Pay, _)) if is_altered && rng.chance(0.5) => {
                 request.body["amount"] = json!(7)
             }
             Some((verb @ Verb::Pay, _)) if is_altered => *verb = Verb::Refund,
             _ => {}
         }
-        self.execute(request, draws).await
+        self.execute(request, rng).await
     }
 
     /// Retries or drops failed tasks.
-    pub(super) async fn manage_tasks(&mut self, draws: &mut Draws) -> Check {
-        let Some(index) = self.pick(draws, |invoice| !invoice.failed_mails.is_empty()) else {
+    pub(super) async fn manage_tasks(&mut self, rng: &mut SeededRng) -> Check {
+        let Some(index) = self.pick(rng, |invoice| !invoice.failed_mails.is_empty()) else {
             return Ok(());
         };
         if self.model.is_paused || self.model.invoices[index].is_deleted {
@@ -453,12 +452,12 @@ impl User {
         self.settle_all().await?;
         self.check_failed_tasks().await?;
 
-        match draws.range(0, 3) {
-            0 => self.apply(Verb::Retry, index, Value::Null, draws).await,
+        match rng.range(0, 3) {
+            0 => self.apply(Verb::Retry, index, Value::Null, rng).await,
             1 => {
                 // Dropping a waiting webhook call would lose its event.
                 self.await_tasks(index, &["mail", "webhook"]).await?;
-                self.apply(Verb::DropTasks, index, Value::Null, draws).await
+                self.apply(Verb::DropTasks, index, Value::Null, rng).await
             }
             _ => {
                 self.api.post("/tasks/retry").await?;

@@ -5,7 +5,7 @@ use crate::{
     check::{Check, agree},
     model::invalid,
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use http::Method;
 use serde_json::{Value, json};
 
@@ -282,7 +282,7 @@ fn boundary_records() -> Vec<(&'static str, Value)> {
 
 impl User {
     /// Sends one of the lists of malformed requests.
-    pub(super) async fn send_malformed(&mut self, draws: &mut Draws) -> Check {
+    pub(super) async fn send_malformed(&mut self, rng: &mut SeededRng) -> Check {
         let complete = |mut draft: Value| {
             for (name, value) in [
                 ("customer", json!("customer-1")),
@@ -294,10 +294,10 @@ impl User {
             }
             (Method::POST, "", draft)
         };
-        let requests = match draws.range(0, 3) {
+        let requests = match rng.range(0, 3) {
             0 => malformed_drafts().into_iter().map(complete).collect(),
             1 => {
-                let (collection, fields) = draws.pick(&boundary_records()).clone();
+                let (collection, fields) = rng.pick(&boundary_records()).clone();
                 self.set(collection, "customer-boundary", &fields).await?;
                 if collection != "series" {
                     self.remove(collection, "customer-boundary").await?;

@@ -30,7 +30,7 @@ use super::{
 };
 use holdfast_host::Host;
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -141,7 +141,7 @@ impl User {
 
     /// Runs steps until the last fault has ended.
     pub async fn work(&mut self) -> Check {
-        let mut swarm = Draws::new(self.world.plan().seed, Domain::Workload, SWARM);
+        let mut swarm = SeededRng::new(self.world.plan().seed, Domain::Workload, SWARM);
         let count = ACTIONS.len()
             - if self.world.is_shared_by_workloads() {
                 3
@@ -168,16 +168,16 @@ impl User {
             OVERTIME
         };
         let mut steps = self.world.steps(5..80).until(horizon + overtime);
-        while let Some(mut draws) = steps.next().await {
+        while let Some(mut rng) = steps.next().await {
             self.step = steps.number();
-            if draws.chance(0.3) {
+            if rng.chance(0.3) {
                 self.api.switch_node();
             }
-            if draws.chance(0.15) && self.model.is_paused {
+            if rng.chance(0.15) && self.model.is_paused {
                 self.resume().await?;
             }
-            let action = *draws.pick(&actions);
-            Box::pin(self.perform(action, &mut draws)).await?;
+            let action = *rng.pick(&actions);
+            Box::pin(self.perform(action, &mut rng)).await?;
             self.check_webhooks()?;
             if self.step >= MIN_STEPS && self.world.now() >= horizon {
                 break;
@@ -191,46 +191,46 @@ impl User {
         self.settle_all().await
     }
 
-    async fn perform(&mut self, action: Action, draws: &mut Draws) -> Check {
+    async fn perform(&mut self, action: Action, rng: &mut SeededRng) -> Check {
         match action {
-            Action::Create => self.create(draws).await,
-            Action::EditDraft => self.edit_draft(draws).await,
-            Action::Send => self.send(draws).await,
-            Action::Pay => self.pay(draws).await,
-            Action::Refund => self.refund(draws).await,
-            Action::Credit => self.credit(draws).await,
-            Action::ApplyCredit => self.apply_credit(draws).await,
-            Action::Close => self.close(draws).await,
-            Action::Repeat => self.repeat(draws).await,
-            Action::Collect => self.collect(draws).await,
-            Action::InterruptCharge => self.interrupt_charge(draws).await,
-            Action::Checkout => self.checkout(draws).await,
-            Action::Catalog => self.edit_catalog(draws).await,
-            Action::Webhook => self.edit_webhook(draws).await,
-            Action::Subscribe => self.edit_subscription(draws).await,
-            Action::Statement => self.import_statement(draws).await,
-            Action::Assign => self.assign(draws).await,
-            Action::Read => self.read(draws).await,
-            Action::File => self.use_file(draws).await,
-            Action::Malformed => self.send_malformed(draws).await,
-            Action::Tasks => self.manage_tasks(draws).await,
-            Action::Pause => self.pause_with_mail(draws).await,
-            Action::AdvanceDate => self.advance_date(draws).await,
-            Action::WrongClock => self.set_wrong_clock(draws).await,
+            Action::Create => self.create(rng).await,
+            Action::EditDraft => self.edit_draft(rng).await,
+            Action::Send => self.send(rng).await,
+            Action::Pay => self.pay(rng).await,
+            Action::Refund => self.refund(rng).await,
+            Action::Credit => self.credit(rng).await,
+            Action::ApplyCredit => self.apply_credit(rng).await,
+            Action::Close => self.close(rng).await,
+            Action::Repeat => self.repeat(rng).await,
+            Action::Collect => self.collect(rng).await,
+            Action::InterruptCharge => self.interrupt_charge(rng).await,
+            Action::Checkout => self.checkout(rng).await,
+            Action::Catalog => self.edit_catalog(rng).await,
+            Action::Webhook => self.edit_webhook(rng).await,
+            Action::Subscribe => self.edit_subscription(rng).await,
+            Action::Statement => self.import_statement(rng).await,
+            Action::Assign => self.assign(rng).await,
+            Action::Read => self.read(rng).await,
+            Action::File => self.use_file(rng).await,
+            Action::Malformed => self.send_malformed(rng).await,
+            Action::Tasks => self.manage_tasks(rng).await,
+            Action::Pause => self.pause_with_mail(rng).await,
+            Action::AdvanceDate => self.advance_date(rng).await,
+            Action::WrongClock => self.set_wrong_clock(rng).await,
         }
     }
 
     /// Picks a document, usually a recent one that suits the operation.
-    fn pick(&self, draws: &mut Draws, suits: fn(&Invoice) -> bool) -> Option<usize> {
+    fn pick(&self, rng: &mut SeededRng, suits: fn(&Invoice) -> bool) -> Option<usize> {
         let invoices = &self.model.invoices;
-        let is_any = draws.chance(0.15);
-        let count = *draws.pick(&[1, 3, 3, usize::MAX]);
+        let is_any = rng.chance(0.15);
+        let count = *rng.pick(&[1, 3, 3, usize::MAX]);
         let indexes = (0..invoices.len()).rev().filter(|index| {
             let invoice = &invoices[*index];
             is_any || (!invoice.is_deleted && suits(invoice))
         });
         let indexes = Vec::from_iter(indexes.take(count));
-        let choice = draws.bits() as usize;
+        let choice = rng.bits() as usize;
         indexes.get(choice % indexes.len().max(1)).copied()
     }
 }

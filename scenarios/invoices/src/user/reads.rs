@@ -10,7 +10,7 @@ use crate::{
         not_found, text,
     },
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use http::Method;
 use serde_json::{Value, json};
 
@@ -70,25 +70,25 @@ impl Filter {
 }
 
 impl User {
-    pub(super) async fn read(&mut self, draws: &mut Draws) -> Check {
-        let index = self.pick(draws, |_| true);
-        match (draws.range(0, 17), index) {
-            (0..2, Some(index)) => self.show(index, draws).await,
+    pub(super) async fn read(&mut self, rng: &mut SeededRng) -> Check {
+        let index = self.pick(rng, |_| true);
+        match (rng.range(0, 17), index) {
+            (0..2, Some(index)) => self.show(index, rng).await,
             (2..5, Some(index)) => self.prove(index).await,
-            (5, _) => self.read_events(draws.range(20, 101)).await,
-            (6..8, _) => self.read_catalog(draws).await,
-            (8, _) => self.read_subscriptions(draws.range(1, 4)).await,
-            (9, _) => self.read_bank_lines(draws).await,
-            (10..13, _) => self.read_reports(draws).await,
+            (5, _) => self.read_events(rng.range(20, 101)).await,
+            (6..8, _) => self.read_catalog(rng).await,
+            (8, _) => self.read_subscriptions(rng.range(1, 4)).await,
+            (9, _) => self.read_bank_lines(rng).await,
+            (10..13, _) => self.read_reports(rng).await,
             _ => {
-                let filter = self.filter(draws);
-                self.read_invoices(&filter, draws.range(2, 12)).await
+                let filter = self.filter(rng);
+                self.read_invoices(&filter, rng.range(2, 12)).await
             }
         }
     }
 
-    async fn show(&mut self, index: usize, draws: &mut Draws) -> Check {
-        let path = format!("/{}", self.name(index, draws));
+    async fn show(&mut self, index: usize, rng: &mut SeededRng) -> Check {
+        let path = format!("/{}", self.name(index, rng));
         let response = self
             .api
             .send(&call(Method::GET, &path, &Value::Null))
@@ -116,7 +116,7 @@ impl User {
         self.check_proof(index, &proof)
     }
 
-    fn filter(&self, draws: &mut Draws) -> Filter {
+    fn filter(&self, rng: &mut SeededRng) -> Filter {
         let statuses = [
             "draft",
             "open",
@@ -141,16 +141,16 @@ impl User {
             "customer-3",
         ];
         Filter {
-            status: draws.chance(0.3).then(|| *draws.pick(&statuses)),
-            customer: draws.chance(0.3).then(|| *draws.pick(&CUSTOMERS)),
-            is_unpaid: draws.chance(0.3),
-            search: draws.chance(0.3).then(|| *draws.pick(&searches)),
-            since: draws
+            status: rng.chance(0.3).then(|| *rng.pick(&statuses)),
+            customer: rng.chance(0.3).then(|| *rng.pick(&CUSTOMERS)),
+            is_unpaid: rng.chance(0.3),
+            search: rng.chance(0.3).then(|| *rng.pick(&searches)),
+            since: rng
                 .chance(0.2)
-                .then(|| self.model.today + offset(draws, &[-3, -1, 0, 1])),
-            until: draws
+                .then(|| self.model.today + offset(rng, &[-3, -1, 0, 1])),
+            until: rng
                 .chance(0.2)
-                .then(|| self.model.today + offset(draws, &[-3, -1, 0])),
+                .then(|| self.model.today + offset(rng, &[-3, -1, 0])),
         }
     }
 

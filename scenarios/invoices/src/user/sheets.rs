@@ -5,7 +5,7 @@ use crate::model::{
     amounts::{decimal, share},
     invalid,
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use serde_json::{Value, json};
 
 /// The words and punctuation of one language.
@@ -175,61 +175,61 @@ struct Sheet {
 }
 
 /// Returns a CSV file and the fields of the response.
-pub fn draw(draws: &mut Draws) -> (String, Predicted<Value>) {
-    let sheet = Sheet::draw(draws);
+pub fn draw(rng: &mut SeededRng) -> (String, Predicted<Value>) {
+    let sheet = Sheet::draw(rng);
     let draft = match sheet.defect {
         Some(defect) => Err(invalid(defect.cause())),
         None => Ok(
             json!({"draft": sheet.draft(), "ignored": Vec::from_iter(sheet.has(Column::Unknown).then(|| sheet.header(Column::Unknown)))}),
         ),
     };
-    (sheet.to_csv(draws.chance(0.3)), draft)
+    (sheet.to_csv(rng.chance(0.3)), draft)
 }
 
 impl Sheet {
-    fn draw(draws: &mut Draws) -> Sheet {
+    fn draw(rng: &mut SeededRng) -> Sheet {
         use Column::*;
-        let is_gross = draws.chance(0.3);
+        let is_gross = rng.chance(0.3);
         let mut columns = vec![Name, Quantity, Price, Total];
         columns.extend(
             [Description, Unit, PriceBase, Currency]
                 .into_iter()
-                .filter(|_| draws.chance(0.3)),
+                .filter(|_| rng.chance(0.3)),
         );
-        columns.extend(*draws.pick(&[None, None, Some(DiscountPercent), Some(DiscountAmount)]));
+        columns.extend(*rng.pick(&[None, None, Some(DiscountPercent), Some(DiscountAmount)]));
         // Without a column, the summary states the rate.
-        let tax = *draws.pick(&[Some(Rate), Some(Rate), Some(TaxAmount), None]);
+        let tax = *rng.pick(&[Some(Rate), Some(Rate), Some(TaxAmount), None]);
         columns.extend(tax);
-        if !columns.contains(&PriceBase) && columns.len() == 5 && !is_gross && draws.chance(0.3) {
+        if !columns.contains(&PriceBase) && columns.len() == 5 && !is_gross && rng.chance(0.3) {
             columns.retain(|column| *column != Price);
         }
-        columns.extend(draws.chance(0.2).then_some(Unknown));
+        columns.extend(rng.chance(0.2).then_some(Unknown));
         columns.sort_by_key(|column| *column as usize);
-        let has_summary = tax.is_none() || draws.chance(0.6);
+        let has_summary = tax.is_none() || rng.chance(0.6);
 
         let mut sheet = Sheet {
-            dialect: draws.pick(&DIALECTS),
+            dialect: rng.pick(&DIALECTS),
             is_gross,
             has_summary,
-            has_bare_total: !has_summary && draws.chance(0.4),
-            has_symbols: draws.chance(0.25),
+            has_bare_total: !has_summary && rng.chance(0.4),
+            has_symbols: rng.chance(0.25),
             has_bulk_header: !is_gross
                 && columns.contains(&Price)
                 && !columns.contains(&PriceBase)
-                && draws.chance(0.2),
-            has_heading: draws.chance(0.2),
-            has_hours: !columns.contains(&Unit) && draws.chance(0.25),
+                && rng.chance(0.2),
+            has_heading: rng.chance(0.2),
+            has_hours: !columns.contains(&Unit) && rng.chance(0.25),
             columns,
             items: Vec::new(),
             defect: None,
         };
-        let common_rate = *draws.pick(&[19, 7, 20]);
-        for name in &["Design", "Support", "Hosting"][..draws.range(2, 4) as usize] {
-            let (quantity, price) = (draws.range(1, 18) as i64, 20 * draws.range(50, 900) as i64);
+        let common_rate = *rng.pick(&[19, 7, 20]);
+        for name in &["Design", "Support", "Hosting"][..rng.range(2, 4) as usize] {
+            let (quantity, price) = (rng.range(1, 18) as i64, 20 * rng.range(50, 900) as i64);
             let base = quantity * price / 2;
             let discount = i64::from(sheet.has(DiscountPercent)) * base / 10
                 + i64::from(sheet.has(DiscountAmount)) * 150;
-            let rate = if tax.is_some() && draws.chance(0.3) {
+            let rate = if tax.is_some() && rng.chance(0.3) {
                 10
             } else {
                 common_rate
@@ -245,10 +245,7 @@ impl Sheet {
 
         let defects = [
             (Defect::LineTotal, sheet.has(Price)),
-            (
-                Defect::Summary(draws.range(0, 3) as usize),
-                sheet.has_summary,
-            ),
+            (Defect::Summary(rng.range(0, 3) as usize), sheet.has_summary),
             (Defect::DiscountRow, sheet.has_summary),
             (
                 Defect::SecondCurrency,
@@ -265,8 +262,8 @@ impl Sheet {
             ),
             (Defect::ExcessiveDiscount, sheet.has(DiscountPercent)),
         ];
-        let (defect, applies) = *draws.pick(&defects);
-        sheet.defect = (applies && draws.chance(0.6)).then_some(defect);
+        let (defect, applies) = *rng.pick(&defects);
+        sheet.defect = (applies && rng.chance(0.6)).then_some(defect);
         sheet
     }
 

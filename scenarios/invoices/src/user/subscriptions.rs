@@ -10,27 +10,27 @@ use crate::{
     check::{Check, agree, compare, ensure},
     model::{calendar::date, items, period_start, text},
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use http::Method;
 use serde_json::{Value, json};
 
 const MAX_RUNNING: usize = 3;
 
 impl User {
-    pub(super) async fn edit_subscription(&mut self, draws: &mut Draws) -> Check {
+    pub(super) async fn edit_subscription(&mut self, rng: &mut SeededRng) -> Check {
         let all = &self.model.subscriptions;
         let running = Vec::from_iter((0..all.len()).filter(|index| all[*index].status != "ended"));
-        if draws.chance(0.3) && running.len() < MAX_RUNNING || running.is_empty() {
-            let request = self.subscription(draws);
+        if rng.chance(0.3) && running.len() < MAX_RUNNING || running.is_empty() {
+            let request = self.subscription(rng);
             return self
                 .subscribe(&format!("plan-{}", self.step), &request)
                 .await;
         }
 
-        let index = if draws.chance(0.1) {
-            draws.range(0, all.len() as u64) as usize
+        let index = if rng.chance(0.1) {
+            rng.range(0, all.len() as u64) as usize
         } else {
-            *draws.pick(&running)
+            *rng.pick(&running)
         };
         let subscription = &all[index];
         // A subscription that is behind has no period that includes today.
@@ -40,7 +40,7 @@ impl User {
         let today = self.model.today;
         let (start, end) = subscription.current.unwrap_or((today, today));
         let from = json!(date(offset(
-            draws,
+            rng,
             &[
                 start - 1,
                 start,
@@ -54,18 +54,18 @@ impl User {
             ]
         )));
 
-        match draws.range(0, 10) {
+        match rng.range(0, 10) {
             0 => {
                 let id = subscription.id.clone();
                 let mut request = subscription.request.clone();
-                maybe(&mut request, "lines", 0.3, draws, lines);
+                maybe(&mut request, "lines", 0.3, rng, lines);
                 self.subscribe(&id, &request).await
             }
             1..7 => {
                 let mut request = json!({"lines": subscription.terms["lines"]});
-                maybe(&mut request, "lines", 0.9, draws, lines);
-                maybe(&mut request, "from", 0.5, draws, |_| from);
-                maybe(&mut request, "no_proration", 0.15, draws, |_| json!(true));
+                maybe(&mut request, "lines", 0.9, rng, lines);
+                maybe(&mut request, "from", 0.5, rng, |_| from);
+                maybe(&mut request, "no_proration", 0.15, rng, |_| json!(true));
                 self.change(index, &request).await
             }
             7 => self.cancel(index, &json!({})).await,
@@ -73,25 +73,25 @@ impl User {
         }
     }
 
-    fn subscription(&self, draws: &mut Draws) -> Value {
-        let mut request = self.terms(draws);
-        maybe(&mut request, "interval", 0.85, draws, |draws| {
+    fn subscription(&self, rng: &mut SeededRng) -> Value {
+        let mut request = self.terms(rng);
+        maybe(&mut request, "interval", 0.85, rng, |rng| {
             one_of(
-                draws,
+                rng,
                 &["day", "week", "week", "week", "month", "quarter", "year"],
             )
         });
-        maybe(&mut request, "currency", 0.3, draws, |draws| {
-            one_of(draws, &["EUR", "CHF", "JPY"])
+        maybe(&mut request, "currency", 0.3, rng, |rng| {
+            one_of(rng, &["EUR", "CHF", "JPY"])
         });
-        maybe(&mut request, "send", 0.4, draws, |_| json!(true));
-        maybe(&mut request, "collect", 0.3, draws, |_| json!(true));
+        maybe(&mut request, "send", 0.4, rng, |_| json!(true));
+        maybe(&mut request, "collect", 0.3, rng, |_| json!(true));
 
         let periods_ago = |count: i64| period_start(self.model.today, &request["interval"], -count);
-        let start = match draws.range(0, 40) {
-            0 => periods_ago(12) + offset(draws, &[0, 0, 1]),
-            1..6 => self.model.today + offset(draws, &[1, 3]),
-            6..24 => periods_ago(offset(draws, &[0, 1, 1, 2])) - offset(draws, &[0, 1, 2]),
+        let start = match rng.range(0, 40) {
+            0 => periods_ago(12) + offset(rng, &[0, 0, 1]),
+            1..6 => self.model.today + offset(rng, &[1, 3]),
+            6..24 => periods_ago(offset(rng, &[0, 1, 1, 2])) - offset(rng, &[0, 1, 2]),
             _ => return request,
         };
         request["start"] = json!(date(start));

@@ -6,7 +6,7 @@ use crate::{
     check::{Check, agree},
     model::{calendar::date, conflict},
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use http::Method;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -23,18 +23,18 @@ impl User {
     }
 
     /// Pauses billing, and often queues a mail that a later request makes obsolete.
-    pub(super) async fn pause_with_mail(&mut self, draws: &mut Draws) -> Check {
+    pub(super) async fn pause_with_mail(&mut self, rng: &mut SeededRng) -> Check {
         self.pause().await?;
-        let Some(index) = self.pick(draws, |invoice| invoice.open() > 0) else {
+        let Some(index) = self.pick(rng, |invoice| invoice.open() > 0) else {
             return Ok(());
         };
         if self.model.invoices[index].status == "overdue" {
-            self.apply(Verb::Remind, index, Value::Null, draws).await?;
+            self.apply(Verb::Remind, index, Value::Null, rng).await?;
         } else {
-            self.apply(Verb::Send, index, json!({}), draws).await?;
+            self.apply(Verb::Send, index, json!({}), rng).await?;
         }
-        match *draws.pick(&[Some(Verb::Pay), Some(Verb::Void), None]) {
-            Some(verb) => self.apply(verb, index, json!({}), draws).await,
+        match *rng.pick(&[Some(Verb::Pay), Some(Verb::Void), None]) {
+            Some(verb) => self.apply(verb, index, json!({}), rng).await,
             None => Ok(()),
         }
     }
@@ -87,11 +87,11 @@ impl User {
     }
 
     /// Lets days pass, so that invoices become overdue and subscriptions renew.
-    pub(super) async fn advance_date(&mut self, draws: &mut Draws) -> Check {
+    pub(super) async fn advance_date(&mut self, rng: &mut SeededRng) -> Check {
         self.settle_all().await?;
         let model = &self.model;
         let mut days = offset(
-            draws,
+            rng,
             &[1, 1, 1, 2, 2, 3, 4, 7, 7, 15, MAX_JUMP, MAX_JUMP + 1],
         );
         for subscription in model
@@ -139,7 +139,7 @@ impl User {
     }
 
     /// Sets the clocks to a wrong date for a moment, during which nothing may be billed.
-    pub(super) async fn set_wrong_clock(&mut self, draws: &mut Draws) -> Check {
+    pub(super) async fn set_wrong_clock(&mut self, rng: &mut SeededRng) -> Check {
         if self.model.is_paused {
             return Ok(());
         }
@@ -148,7 +148,7 @@ impl User {
             self.resume().await?;
         }
 
-        let days = offset(draws, &[-3, MAX_JUMP + 1, 300]);
+        let days = offset(rng, &[-3, MAX_JUMP + 1, 300]);
         self.step_clocks(days).await?;
         self.model.is_paused = true;
         self.expect_paused("the clock is wrong").await?;

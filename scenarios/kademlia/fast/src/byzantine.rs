@@ -9,7 +9,7 @@ use holdfast_kademlia::{
     },
 };
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     overlay::{Addresses, Adversary, Chance, Post},
 };
 use std::{collections::BTreeMap, net::SocketAddrV4};
@@ -20,7 +20,7 @@ const NAMED: usize = 8;
 /// The number of prefix bits that a fake id shares with the target, which makes it closer than any honest node.
 const CLOSE_BITS: u32 = 40;
 /// The maximum number of remembered Sybil ids.
-const MOST_NAMES: usize = 50_000;
+const MAX_NAMES: usize = 50_000;
 /// The number of contacts in a response that is far too long but still parsed.
 const MANY_NAMED: usize = 64;
 /// The number of datagrams in one flood burst.
@@ -92,7 +92,7 @@ impl Lie {
 #[derive(Clone, Debug)]
 pub struct ByzantineNodes {
     addresses: Addresses,
-    draws: Draws,
+    rng: SeededRng,
     lies: Vec<Lie>,
     /// The indices of the Byzantine nodes.
     own: Vec<u32>,
@@ -105,7 +105,7 @@ pub struct ByzantineNodes {
     /// The untrusted writers.
     pub probes: Probes,
     /// The number of times each behaviour occurred.
-    pub told: BTreeMap<Lie, u64>,
+    pub counts: BTreeMap<Lie, u64>,
 }
 
 impl ByzantineNodes {
@@ -113,14 +113,14 @@ impl ByzantineNodes {
     pub fn new(seed: u64, addresses: Addresses, lies: Vec<Lie>) -> Self {
         ByzantineNodes {
             addresses,
-            draws: Draws::new(seed, Domain::Scenario, 1 << 40),
+            rng: SeededRng::new(seed, Domain::Scenario, 1 << 40),
             lies,
             own: Vec::new(),
             all: 0,
             names: BTreeMap::new(),
             ids: BTreeMap::new(),
             probes: Probes::new(seed, addresses),
-            told: BTreeMap::new(),
+            counts: BTreeMap::new(),
         }
     }
 
@@ -135,21 +135,21 @@ impl ByzantineNodes {
         self.all = all;
     }
 
-    fn lie(&mut self) -> Lie {
-        *self.draws.pick(&self.lies)
+    fn pick_lie(&mut self) -> Lie {
+        *self.rng.pick(&self.lies)
     }
 
-    fn tell(&mut self, lie: Lie) {
-        *self.told.entry(lie).or_default() += 1;
+    fn record(&mut self, lie: Lie) {
+        *self.counts.entry(lie).or_default() += 1;
     }
 
     fn chance(&mut self) -> Chance {
-        Chance::new(self.draws.bits(), 0, 0)
+        Chance::new(self.rng.bits(), 0, 0)
     }
 
     fn any_honest(&mut self) -> u32 {
         for _ in 0..64 {
-            let node = self.draws.range(0, u64::from(self.all.max(1))) as u32;
+            let node = self.rng.range(0, u64::from(self.all.max(1))) as u32;
             if !self.ids.contains_key(&node) && !self.probes.is_own(node) {
                 return node;
             }
@@ -177,9 +177,9 @@ impl ByzantineNodes {
             let id = self.close_to(target);
             let node = match lie {
                 Lie::Sybil => {
-                    let place = self.draws.range(0, self.own.len() as u64);
-                    let node = self.own[place as usize];
-                    if self.names.len() >= MOST_NAMES {
+                    let index = self.rng.range(0, self.own.len() as u64);
+                    let node = self.own[index as usize];
+                    if self.names.len() >= MAX_NAMES {
                         self.names.clear();
                     }
                     self.names.insert((requester, node), id);
@@ -188,7 +188,7 @@ impl ByzantineNodes {
                 Lie::Misname => self.any_honest(),
                 _ => {
                     let free = u64::from(self.addresses.count() - self.all);
-                    self.all + self.draws.range(0, free) as u32
+                    self.all + self.rng.range(0, free) as u32
                 }
             };
             let address = self.addresses.address(node);
@@ -201,9 +201,9 @@ impl ByzantineNodes {
     fn flood(&mut self, own: u32, post: &mut Post) {
         let to = self.any_honest();
         let to = self.addresses.address(to);
-        let transaction = (self.draws.bits() as u32).to_be_bytes();
+        let transaction = (self.rng.bits() as u32).to_be_bytes();
         let id = Id::random(&mut self.chance());
-        match self.draws.range(0, 4) {
+        match self.rng.range(0, 4) {
             0 => {
                 let contacts = self.named(Lie::Bogus, to, id);
                 let mut reply = Reply::new(id);
@@ -232,17 +232,17 @@ impl ByzantineNodes {
                 bytes.truncate(bytes.len() - 7);
             }),
             _ => {
-                let length = self.draws.range(0, 400) as usize;
-                let byte = self.draws.bits() as u8;
+                let length = self.rng.range(0, 400) as usize;
+                let byte = self.rng.bits() as u8;
                 post.send(own, to, |bytes| bytes.resize(bytes.len() + length, byte));
             }
         }
     }
 
     /// Sends `to` a query with the source address of `from`.
-    fn ask_as(&mut self, from: u32, to: u32, (id, target): (Id, Id), post: &mut Post) {
+    fn query_as(&mut self, from: u32, to: u32, (id, target): (Id, Id), post: &mut Post) {
         let to = self.addresses.address(to);
-        let transaction = [self.draws.bits() as u8];
+        let transaction = [self.rng.bits() as u8];
         let call = Call::FindNode { target, want: None };
         post.send(from, to, |bytes| {
             Message::query(&transaction, Query::new(id, call)).encode(bytes);
@@ -261,11 +261,11 @@ impl ByzantineNodes {
     ) {
         let mut reply = Reply::new(self.ids[&own]);
         reply.token = Some(b"poison");
-        let bytes = value(self.draws.range(0, 1_000));
+        let bytes = value(self.rng.range(0, 1_000));
         reply.item.value = Raw::parse(&bytes).ok();
         let nowhere = [SocketAddrV4::new(*from.ip(), 0), from];
         reply.peers = nowhere[..].into();
-        let bits = self.draws.bits();
+        let bits = self.rng.bits();
         let foreign = self.probes.foreign(target, bits).cloned();
         if let Some(foreign) = foreign.as_ref().filter(|_| bits & 3 != 0) {
             reply.item.key = Some(&foreign.key);
@@ -280,7 +280,7 @@ impl ByzantineNodes {
         post.send(own, from, |bytes| {
             Message::reply(transaction, reply).encode(bytes);
         });
-        self.tell(Lie::Poison);
+        self.record(Lie::Poison);
     }
 }
 
@@ -296,9 +296,9 @@ impl Adversary for ByzantineNodes {
         let Body::Query(query) = message.body else {
             return;
         };
-        let mut lie = self.lie();
+        let mut lie = self.pick_lie();
         if lie == Lie::Silent {
-            self.tell(lie);
+            self.record(lie);
             return;
         }
         let target = match query.call {
@@ -325,8 +325,8 @@ impl Adversary for ByzantineNodes {
             ) {
                 lie = Lie::Bogus;
             }
-            if lie == Lie::Overlong && self.draws.chance(0.5) {
-                length = DATAGRAM_LIMIT_BYTES + self.draws.range(1, 2_000) as usize;
+            if lie == Lie::Overlong && self.rng.chance(0.5) {
+                length = DATAGRAM_LIMIT_BYTES + self.rng.range(1, 2_000) as usize;
             }
             if wants_stored {
                 reply.token = Some(b"a token of a liar");
@@ -336,7 +336,7 @@ impl Adversary for ByzantineNodes {
             }
             contacts = self.named(lie, from, target);
             reply.nodes = Some(Contacts::from(&contacts[..]));
-            self.tell(lie);
+            self.record(lie);
         }
         post.send(sender, from, |bytes| {
             let start = bytes.len();
@@ -352,34 +352,34 @@ impl Adversary for ByzantineNodes {
             self.probes.wake(now, own, post);
             return;
         }
-        post.wake(now + self.draws.range(500 * MS, 3_000 * MS), own);
-        match self.lie() {
+        post.wake(now + self.rng.range(500 * MS, 3_000 * MS), own);
+        match self.pick_lie() {
             Lie::Flood => {
                 (0..VOLLEY).for_each(|_| self.flood(own, post));
-                self.tell(Lie::Flood);
+                self.record(Lie::Flood);
             }
             Lie::Reflect => {
                 let (victim, to) = (self.any_honest(), self.any_honest());
                 let target = Id::random(&mut self.chance());
-                let count = match self.draws.chance(VOLLEYS) {
+                let count = match self.rng.chance(VOLLEYS) {
                     true => REFLECTED,
                     false => 1,
                 };
-                (0..count).for_each(|_| self.ask_as(victim, to, (target, target), post));
-                self.tell(Lie::Reflect);
+                (0..count).for_each(|_| self.query_as(victim, to, (target, target), post));
+                self.record(Lie::Reflect);
             }
             Lie::Pose => {
                 let from = self.any_honest();
                 let id = Id::random(&mut self.chance());
                 let to = self.any_honest();
-                self.ask_as(from, to, (id, id), post);
-                self.tell(Lie::Pose);
+                self.query_as(from, to, (id, id), post);
+                self.record(Lie::Pose);
             }
             // Otherwise, send a normal query so that honest nodes learn of this node.
             _ => {
                 let id = self.ids[&own];
                 let to = self.any_honest();
-                self.ask_as(own, to, (id, id), post);
+                self.query_as(own, to, (id, id), post);
             }
         }
     }

@@ -3,7 +3,7 @@
 use super::byzantine::Lie;
 use holdfast_kademlia::{Config, Mutant, items::ItemLimits, peers::PeerLimits};
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     overlay::{Ids, Links},
 };
 
@@ -106,95 +106,95 @@ pub struct Chosen {
 
 /// Returns the parameters for `seed`.
 pub fn choose(seed: u64, mutant: Option<Mutant>) -> Chosen {
-    let mut draws = Draws::new(seed, Domain::Scenario, 0);
-    let trial = trial(&mut draws);
-    let most = match trial {
+    let mut rng = SeededRng::new(seed, Domain::Scenario, 0);
+    let trial = trial(&mut rng);
+    let max = match trial {
         Trial::Dead(_) | Trial::ByzantineNodes(..) => 2_000,
         Trial::MassDeath(_) | Trial::Mute(_) | Trial::Comeback(_) => 800,
         Trial::Churn(_) | Trial::Halves(_) | Trial::Alone(_) | Trial::Idle => 300,
         Trial::Stores(Stores::Churn | Stores::Halves(_)) => 250,
         Trial::Stores(_) => 600,
     };
-    let is_grown = draws.chance(0.25);
-    let nodes = draws.magnitude(200, if is_grown { 250 } else { most }) as u32;
-    let is_secure = draws.chance(0.3);
+    let is_grown = rng.chance(0.25);
+    let nodes = rng.magnitude(200, if is_grown { 250 } else { max }) as u32;
+    let is_secure = rng.chance(0.3);
     // Wide buckets are never combined with shared subnets. With few subnets and two contacts per subnet, a first bucket
     // of 128 never splits, so nodes would not learn their neighbours.
-    let is_wide = draws.chance(0.2);
-    let paths = *draws.pick(&[1, 1, 1, 2, 4]);
+    let is_wide = rng.chance(0.2);
+    let paths = *rng.pick(&[1, 1, 1, 2, 4]);
     let mut items = ItemLimits::default();
     let mut peers = PeerLimits::default();
     // Use lifetimes short enough that anything not republished expires during the run.
-    if draws.chance(0.3) && trial != Trial::Stores(Stores::Churn) {
-        items.lifetime = draws.range(4, 12) * MINUTE;
-        peers.lifetime = draws.range(2, 8) * MINUTE;
+    if rng.chance(0.3) && trial != Trial::Stores(Stores::Churn) {
+        items.lifetime = rng.range(4, 12) * MINUTE;
+        peers.lifetime = rng.range(2, 8) * MINUTE;
     }
     Chosen {
         nodes,
         is_grown,
         config: Config {
-            alpha: *draws.pick(&[3, 3, 3, 4, 8]),
+            alpha: *rng.pick(&[3, 3, 3, 4, 8]),
             paths,
             wide_buckets: is_wide,
             secure_ids: is_secure,
-            version: draws.chance(0.5).then_some(*b"HF\0\x01"),
+            version: rng.chance(0.5).then_some(*b"HF\0\x01"),
             mutant,
             items,
             peers,
             ..Config::default()
         },
         links: Links {
-            jitter_ns: match draws.chance(0.5) {
-                true => draws.magnitude(MS, 50 * MS),
+            jitter_ns: match rng.chance(0.5) {
+                true => rng.magnitude(MS, 50 * MS),
                 false => 0,
             },
-            loss: match draws.chance(0.3) {
-                true => draws.unit() * 0.05,
+            loss: match rng.chance(0.3) {
+                true => rng.unit() * 0.05,
                 false => 0.0,
             },
             ..Links::default()
         },
         ids: if is_secure { Ids::Secure } else { Ids::Random },
-        network_bits: match draws.chance(0.2) && !is_wide {
-            true => draws.range(1, 4) as u32,
+        network_bits: match rng.chance(0.2) && !is_wide {
+            true => rng.range(1, 4) as u32,
             false => 0,
         },
         trial,
-        lookups: draws.range(30, 60) as u32,
+        lookups: rng.range(30, 60) as u32,
     }
 }
 
-fn trial(draws: &mut Draws) -> Trial {
-    match draws.range(0, 118) {
+fn trial(rng: &mut SeededRng) -> Trial {
+    match rng.range(0, 118) {
         0..10 => Trial::Dead(0),
         10..18 => Trial::Dead(20),
         18..30 => Trial::Dead(50),
-        30..42 => Trial::Churn(*draws.pick(&[20, 60, 60])),
-        42..50 => Trial::MassDeath(draws.range(20, 71) as u32),
-        50..58 => Trial::Halves(draws.range(3, 40)),
-        58..66 => Trial::Alone(draws.range(20, 45)),
-        66..70 => Trial::Mute(draws.range(5, 31) as u32),
-        70..76 => Trial::Comeback(draws.range(10, 41) as u32),
+        30..42 => Trial::Churn(*rng.pick(&[20, 60, 60])),
+        42..50 => Trial::MassDeath(rng.range(20, 71) as u32),
+        50..58 => Trial::Halves(rng.range(3, 40)),
+        58..66 => Trial::Alone(rng.range(20, 45)),
+        66..70 => Trial::Mute(rng.range(5, 31) as u32),
+        70..76 => Trial::Comeback(rng.range(10, 41) as u32),
         76..94 => {
-            let percent = draws.range(5, 26) as u32;
-            Trial::ByzantineNodes(percent, lies(draws))
+            let percent = rng.range(5, 26) as u32;
+            Trial::ByzantineNodes(percent, lies(rng))
         }
         94..100 => Trial::Idle,
-        _ => Trial::Stores(stores(draws)),
+        _ => Trial::Stores(stores(rng)),
     }
 }
 
-fn stores(draws: &mut Draws) -> Stores {
-    match draws.range(0, 13) {
+fn stores(rng: &mut SeededRng) -> Stores {
+    match rng.range(0, 13) {
         0..3 => Stores::Dead(0),
-        3..5 => Stores::Dead(*draws.pick(&[20, 50])),
-        5..7 => Stores::MassDeath(draws.range(20, 71) as u32),
+        3..5 => Stores::Dead(*rng.pick(&[20, 50])),
+        5..7 => Stores::MassDeath(rng.range(20, 71) as u32),
         7 | 8 => Stores::Churn,
-        9 => Stores::Halves(draws.range(2, 8)),
+        9 => Stores::Halves(rng.range(2, 8)),
         _ => {
-            let percent = draws.range(5, 26) as u32;
-            let mut lies = lies(draws);
-            if !lies.contains(&Lie::Poison) && draws.chance(0.6) {
+            let percent = rng.range(5, 26) as u32;
+            let mut lies = lies(rng);
+            if !lies.contains(&Lie::Poison) && rng.chance(0.6) {
                 lies.push(Lie::Poison);
             }
             Stores::ByzantineNodes(percent, lies)
@@ -202,11 +202,11 @@ fn stores(draws: &mut Draws) -> Stores {
     }
 }
 
-fn lies(draws: &mut Draws) -> Vec<Lie> {
-    let first = *draws.pick(&Lie::ALL);
+fn lies(rng: &mut SeededRng) -> Vec<Lie> {
+    let first = *rng.pick(&Lie::ALL);
     let mut lies = vec![first];
-    if draws.chance(0.4) {
-        let second = *draws.pick(&Lie::ALL);
+    if rng.chance(0.4) {
+        let second = *rng.pick(&Lie::ALL);
         lies.extend((second != first).then_some(second));
     }
     lies
@@ -225,9 +225,9 @@ mod tests {
             let chosen = choose(seed, None);
             assert!((200..=2_000).contains(&chosen.nodes));
             trials.insert(chosen.trial.name());
-            if let Some((percent, told)) = chosen.trial.byzantine_nodes() {
+            if let Some((percent, drawn)) = chosen.trial.byzantine_nodes() {
                 assert!((5..=25).contains(&percent));
-                lies.extend(told.to_vec());
+                lies.extend(drawn.to_vec());
             }
         }
         assert_eq!((trials.len(), lies.len()), (16, Lie::ALL.len()));

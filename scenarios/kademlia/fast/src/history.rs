@@ -9,7 +9,7 @@
 //! - *one-cas-wins*: no node accepts both of two puts that replace the same sequence number, so their successful stores
 //!   total no more than the number of nodes that either queried.
 
-use super::{World, judge::Expected};
+use super::{World, check::Expected};
 use holdfast_kademlia::{
     Finished, Id, PutRequest, SignedPut,
     bencode::Raw,
@@ -37,7 +37,7 @@ pub struct Misses {
     /// The probability that a lookup is diverted and finds no holder.
     pub astray: f64,
     /// The probability that a lookup misses a given one of the closest nodes.
-    pub one: f64,
+    pub single: f64,
     /// Whether all nodes are alive and no datagram is lost, so that data with two holders must be found.
     pub is_calm: bool,
 }
@@ -57,7 +57,7 @@ impl Misses {
                 true => expected.miss * ASTRAY,
                 false => floor,
             },
-            one: (1.0 - recall).max(0.02),
+            single: (1.0 - recall).max(0.02),
             is_calm,
         }
     }
@@ -68,8 +68,8 @@ impl Misses {
         if self.is_calm && holders > 1 {
             return 0.0;
         }
-        let one = 1.0 - (1.0 - self.one) * survival;
-        (self.astray + one.powi(holders as i32)).min(1.0)
+        let single = 1.0 - (1.0 - self.single) * survival;
+        (self.astray + single.powi(holders as i32)).min(1.0)
     }
 }
 
@@ -88,7 +88,7 @@ struct Put {
 struct End {
     at: u64,
     /// The nodes that were sent the store request.
-    asked: Vec<SocketAddrV4>,
+    queried: Vec<SocketAddrV4>,
     /// The number of nodes that acknowledged the store.
     stored: u32,
     /// The number of nodes that reported having this or a newer version, excluding Byzantine nodes.
@@ -166,7 +166,7 @@ impl Histories {
     pub fn put_ended(
         &mut self,
         at: u64,
-        place: usize,
+        index: usize,
         end: &Finished<SocketAddrV4>,
         world: &World,
     ) -> Result<(), Violation> {
@@ -179,31 +179,31 @@ impl Histories {
         let newer: u32 = newer.map(|(_, count)| count).sum();
         let ended = End {
             at,
-            asked: asked(end, world.config().k),
+            queried: queried_nodes(end, world.config().k),
             stored: end.stored,
             holders: ((end.stored + newer) as usize).saturating_sub(byzantine_nodes.count()),
             population: world.census().len(),
             is_of_a_half: self.is_cut,
         };
-        self.close(end.target, place, ended)
+        self.close(end.target, index, ended)
     }
 
-    fn close(&mut self, target: Id, place: usize, end: End) -> Result<(), Violation> {
-        let Some(put) = self.registers.get_mut(&target).map(|puts| &mut puts[place]) else {
+    fn close(&mut self, target: Id, index: usize, end: End) -> Result<(), Violation> {
+        let Some(put) = self.registers.get_mut(&target).map(|puts| &mut puts[index]) else {
             return Ok(());
         };
         put.end = Some(end);
         match self.has_byzantine_nodes {
             true => Ok(()),
-            false => self.check_cas(target, place),
+            false => self.check_cas(target, index),
         }
     }
 
     /// Checks that, within an item's lifetime, a node accepts at most one of two puts that replace the same sequence
     /// number.
-    fn check_cas(&self, target: Id, place: usize) -> Result<(), Violation> {
+    fn check_cas(&self, target: Id, index: usize) -> Result<(), Violation> {
         let puts = self.registers.get(&target).map_or(&[][..], |puts| puts);
-        let put = &puts[place];
+        let put = &puts[index];
         let (Some(cas), Some(end)) = (put.replaces(), &put.end) else {
             return Ok(());
         };
@@ -216,15 +216,15 @@ impl Histories {
             if !is_competing {
                 continue;
             }
-            let asked: BTreeSet<_> = end.asked.iter().chain(&before.asked).collect();
+            let queried: BTreeSet<_> = end.queried.iter().chain(&before.queried).collect();
             let stored = (end.stored + before.stored) as usize;
-            if stored > asked.len() {
+            if stored > queried.len() {
                 let message = format!(
                     "puts with sequence numbers {:?} and {:?} both used cas {cas} on {target}; {} nodes were queried, \
                      but {stored} stores succeeded",
                     other.sequence(),
                     put.sequence(),
-                    asked.len()
+                    queried.len()
                 );
                 return Err(Violation::new("one-cas-wins", message));
             }
@@ -233,16 +233,16 @@ impl Histories {
     }
 
     /// Checks a value returned by a get: it must have been put by then, and its signature must be valid.
-    pub fn told(
+    pub fn check_value(
         &self,
         at: u64,
         target: Id,
         value: &[u8],
         version: Option<(i64, [u8; SIGNATURE_LEN])>,
     ) -> Result<(), Violation> {
-        let never = |what: &str| {
+        let never = |label: &str| {
             let sequence = version.map(|(sequence, _)| sequence);
-            let message = format!("{target} was found with sequence number {sequence:?}, {what}");
+            let message = format!("{target} was found with sequence number {sequence:?}, {label}");
             Err(Violation::new("never-put", message))
         };
         let sequence = version.map(|(sequence, _)| sequence);
@@ -280,20 +280,21 @@ impl Histories {
     pub fn demand(&self, at: u64, target: Id) -> Option<Demand> {
         let puts = self.registers.get(&target)?;
         let must_last = |put: &Put| {
-            let is_held = put
+            let is_stored = put
                 .end
                 .as_ref()
                 .is_some_and(|end| end.at <= at && end.holders > 0);
-            is_held && at + LASTS < put.began + self.lifetime
+            is_stored && at + LASTS < put.began + self.lifetime
         };
-        let held = puts.iter().enumerate().filter(|(_, put)| must_last(put));
-        let held: Vec<(Option<i64>, usize)> =
-            held.map(|(place, put)| (put.sequence(), place)).collect();
-        let newest = held.iter().map(|(sequence, _)| *sequence).max()?;
-        let puts = held
+        let durable = puts.iter().enumerate().filter(|(_, put)| must_last(put));
+        let durable: Vec<(Option<i64>, usize)> = durable
+            .map(|(index, put)| (put.sequence(), index))
+            .collect();
+        let newest = durable.iter().map(|(sequence, _)| *sequence).max()?;
+        let puts = durable
             .into_iter()
             .filter(|(sequence, _)| *sequence == newest)
-            .map(|(_, place)| place);
+            .map(|(_, index)| index);
         Some(Demand {
             sequence: newest,
             puts: puts.collect(),
@@ -314,10 +315,10 @@ impl Histories {
         let ends = demand
             .puts
             .iter()
-            .filter_map(|place| puts[*place].end.as_ref());
+            .filter_map(|index| puts[*index].end.as_ref());
         let own = world.addresses().address(requester);
         let chances = ends.filter_map(|end| {
-            let holders = end.holders - usize::from(end.asked.contains(&own));
+            let holders = end.holders - usize::from(end.queried.contains(&own));
             let survivors = world.census().entries().iter();
             let survivors = survivors.filter(|(_, node)| world.watch().began_at(*node) <= end.at);
             let survival = survivors.count() as f64 / end.population.max(1) as f64;
@@ -333,17 +334,17 @@ impl Histories {
 }
 
 /// Returns the nodes that were sent the store request: the k closest that had responded when the lookup converged.
-fn asked(end: &Finished<SocketAddrV4>, k: usize) -> Vec<SocketAddrV4> {
+fn queried_nodes(end: &Finished<SocketAddrV4>, k: usize) -> Vec<SocketAddrV4> {
     let in_time = |after: u64| after <= end.found_after;
-    let answered = end
+    let responded = end
         .steps
         .iter()
         .filter(|step| step.answered_after.is_some_and(in_time));
-    let mut answered: Vec<_> = answered.map(|step| step.contact).collect();
-    answered.sort_by_key(|contact| end.target.distance(contact.id));
-    answered.dedup();
-    answered.truncate(k);
-    answered.iter().map(|contact| contact.address).collect()
+    let mut responded: Vec<_> = responded.map(|step| step.contact).collect();
+    responded.sort_by_key(|contact| end.target.distance(contact.id));
+    responded.dedup();
+    responded.truncate(k);
+    responded.iter().map(|contact| contact.address).collect()
 }
 
 #[cfg(test)]
@@ -375,36 +376,40 @@ mod tests {
         Some((signed.sequence, signed.signature))
     }
 
-    fn end(at: u64, holders: usize, asked: std::ops::Range<u16>) -> End {
+    fn end(at: u64, holders: usize, queried: std::ops::Range<u16>) -> End {
         let address = |port| SocketAddrV4::new([1, 2, 3, 4].into(), port);
         End {
             at,
             holders,
             stored: holders as u32,
-            asked: asked.map(address).collect(),
+            queried: queried.map(address).collect(),
             population: 10,
             is_of_a_half: false,
         }
     }
 
     #[test]
-    fn what_is_told_was_put_before_and_is_signed() {
+    fn a_returned_value_was_put_before_and_is_signed() {
         let mut histories = Histories::new(LIFETIME);
         let (target, first) = signed(3, b"i1e", None);
         histories.put(10, target, &first);
-        let told = |at, value: &[u8], version| histories.told(at, target, value, version).is_ok();
-        assert!(told(10, b"i1e", version(&first)));
-        assert!(!told(9, b"i1e", version(&first)), "nobody had put it yet");
-        assert!(!told(10, b"i2e", version(&first)), "another value");
-        assert!(!told(10, b"i1e", None), "without a number");
+        let is_valid =
+            |at, value: &[u8], version| histories.check_value(at, target, value, version).is_ok();
+        assert!(is_valid(10, b"i1e", version(&first)));
+        assert!(
+            !is_valid(9, b"i1e", version(&first)),
+            "nobody had put it yet"
+        );
+        assert!(!is_valid(10, b"i2e", version(&first)), "another value");
+        assert!(!is_valid(10, b"i1e", None), "without a number");
         let forged = version(&first).map(|(sequence, mut signature)| {
             signature[0] ^= 1;
             (sequence, signature)
         });
-        assert!(!told(10, b"i1e", forged), "another signature");
+        assert!(!is_valid(10, b"i1e", forged), "another signature");
         assert!(
             histories
-                .told(10, Id::MAX, b"i1e", version(&first))
+                .check_value(10, Id::MAX, b"i1e", version(&first))
                 .is_err()
         );
     }
@@ -447,14 +452,14 @@ mod tests {
             let (target, a) = signed(4, b"i1e", Some(3));
             let (_, b) = signed(5, b"i2e", cas);
             let (a, b) = (histories.put(1, target, &a), histories.put(2, target, &b));
-            let taken = |stored, asked| End {
+            let make_end = |stored, queried| End {
                 stored,
-                ..end(9, 8, asked)
+                ..end(9, 8, queried)
             };
             histories
-                .close(target, a, taken(first, 0..8))
+                .close(target, a, make_end(first, 0..8))
                 .expect("alone");
-            histories.close(target, b, taken(second, 1..9)).is_ok()
+            histories.close(target, b, make_end(second, 1..9)).is_ok()
         };
         assert!(competing_writes(8, 1, Some(3)), "nine were asked");
         assert!(!competing_writes(8, 2, Some(3)));
@@ -466,17 +471,17 @@ mod tests {
     fn what_fewer_have_or_may_have_survived_is_missed_more_often() {
         let misses = Misses {
             astray: 0.001,
-            one: 0.1,
+            single: 0.1,
             is_calm: false,
         };
         let off = |holders, survival: f64, expected: f64| {
             (misses.all(holders, survival) - expected).abs() < 1e-9
         };
         assert!(off(1, 1.0, 0.101) && off(2, 1.0, 0.011) && off(1, 0.5, 0.551));
-        let calm = Misses {
+        let stable = Misses {
             is_calm: true,
             ..misses
         };
-        assert_eq!((calm.all(2, 1.0), calm.all(1, 1.0) > 0.0), (0.0, true));
+        assert_eq!((stable.all(2, 1.0), stable.all(1, 1.0) > 0.0), (0.0, true));
     }
 }

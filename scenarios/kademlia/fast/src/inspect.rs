@@ -23,7 +23,7 @@ const PENDING: usize = 32;
 /// The maximum number of ids remembered per address.
 const IDS: usize = 256;
 /// A time longer than any node's response timeout, in nanoseconds.
-const ANSWERED_WITHIN: u64 = 10_000_000_000;
+const RESPONSE_WITHIN: u64 = 10_000_000_000;
 /// A wakeup within this many nanoseconds of the previous one counts as immediate.
 const SOON: u64 = 1_000;
 /// The maximum number of consecutive immediate wakeups. It allows one per in-flight query, and exceeds any node's
@@ -39,7 +39,7 @@ const DEPTHS: usize = 24;
 #[derive(Clone, Debug, Default)]
 struct Pair {
     /// Whether the address has responded to a query.
-    has_answered: bool,
+    has_responded: bool,
     /// The time at which its token bucket for responses is full again.
     rested: u64,
     /// Hashes of the ids under which it responded, most recent last.
@@ -60,25 +60,25 @@ struct Seen {
     pairs: Vec<(u32, Pair)>,
     /// The time of the last response, indexed by the number of prefix bits that the responder's id shares with the
     /// node's.
-    heard: [u64; DEPTHS],
+    last_response: [u64; DEPTHS],
 }
 
 impl Seen {
     fn pair(&mut self, other: u32) -> &mut Pair {
-        let place = self.pairs.partition_point(|(known, _)| *known < other);
+        let index = self.pairs.partition_point(|(known, _)| *known < other);
         if self
             .pairs
-            .get(place)
+            .get(index)
             .is_none_or(|(known, _)| *known != other)
         {
-            self.pairs.insert(place, (other, Pair::default()));
+            self.pairs.insert(index, (other, Pair::default()));
         }
-        &mut self.pairs[place].1
+        &mut self.pairs[index].1
     }
 
     fn known(&self, other: u32) -> Option<&Pair> {
-        let place = self.pairs.binary_search_by_key(&other, |(known, _)| *known);
-        place.ok().map(|place| &self.pairs[place].1)
+        let index = self.pairs.binary_search_by_key(&other, |(known, _)| *known);
+        index.ok().map(|index| &self.pairs[index].1)
     }
 }
 
@@ -108,7 +108,7 @@ pub struct Inspector {
     pub stores: Registers,
     violation: Option<(u64, Violation)>,
     /// The number of responses sent.
-    pub answers: u64,
+    pub responses: u64,
     /// The number of responses sent to unverified addresses.
     pub responses_to_unverified: u64,
     /// The number of unsolicited replies that reached honest nodes.
@@ -130,7 +130,7 @@ impl Inspector {
             checks_entry: false,
             stores: Registers::new(&config.items, &config.peers),
             violation: None,
-            answers: 0,
+            responses: 0,
             responses_to_unverified: 0,
             unasked: 0,
             garbage: 0,
@@ -148,7 +148,7 @@ impl Inspector {
     }
 
     /// Returns whether `node` has received a response from this address under this id.
-    pub fn has_answered(&self, node: u32, address: SocketAddrV4, id: Id) -> bool {
+    pub fn has_responded(&self, node: u32, address: SocketAddrV4, id: Id) -> bool {
         let known = self.addresses.index(address).and_then(|other| {
             let seen = self.seen.get(node as usize)?;
             seen.known(other)
@@ -157,10 +157,14 @@ impl Inspector {
     }
 
     /// Returns when a node last received a response from an id that shares `depth` prefix bits with its own.
-    pub fn heard(&self, node: u32, depth: u32) -> u64 {
+    pub fn last_response(&self, node: u32, depth: u32) -> u64 {
         let seen = &self.seen[node as usize];
-        let heard = seen.heard.get(depth as usize).copied().unwrap_or(u64::MAX);
-        heard.max(seen.began)
+        let last_response = seen
+            .last_response
+            .get(depth as usize)
+            .copied()
+            .unwrap_or(u64::MAX);
+        last_response.max(seen.began)
     }
 
     fn fail(&mut self, at: u64, node: u32, property: &'static str, message: String) {
@@ -185,7 +189,7 @@ impl Inspector {
     }
 
     /// Checks that an outgoing response of `bytes` bytes belongs to the query that has just arrived.
-    fn check_answer(
+    fn check_response(
         &mut self,
         at: u64,
         from: u32,
@@ -193,7 +197,7 @@ impl Inspector {
         transaction: u64,
         (bytes, is_reply): (usize, bool),
     ) {
-        self.answers += 1;
+        self.responses += 1;
         let to_node = self.addresses.index(to);
         // Allow only one response per query.
         let question = self.question.take();
@@ -213,7 +217,7 @@ impl Inspector {
         }
         let (rate, burst) = (self.rates.queries_per_second, self.rates.query_burst);
         let pair = self.seen(from).pair(question.from);
-        if pair.has_answered {
+        if pair.has_responded {
             return;
         }
         let span = SECOND / u64::from(rate.max(1));
@@ -253,7 +257,7 @@ impl Watch for Inspector {
                 }
                 if let Some(to) = self.addresses.index(to) {
                     let pending = &mut self.seen(from).pair(to).pending;
-                    pending.retain(|(sent, _)| at - sent <= ANSWERED_WITHIN);
+                    pending.retain(|(sent, _)| at - sent <= RESPONSE_WITHIN);
                     if pending.len() == PENDING {
                         pending.remove(0);
                     }
@@ -280,11 +284,11 @@ impl Watch for Inspector {
                     let message = format!("replied to an invalid query from {to}");
                     self.fail(at, from, "refuses-malformed", message);
                 }
-                self.check_answer(at, from, to, transaction, (datagram.len(), true));
+                self.check_response(at, from, to, transaction, (datagram.len(), true));
                 self.check_stored(at, from, to, datagram, &message);
             }
             Body::Error(_) => {
-                self.check_answer(at, from, to, transaction, (datagram.len(), false));
+                self.check_response(at, from, to, transaction, (datagram.len(), false));
                 self.check_stored(at, from, to, datagram, &message);
             }
         }
@@ -298,9 +302,9 @@ impl Watch for Inspector {
                 let transaction = bytes_hash(message.transaction);
                 match message.body {
                     Body::Query(query) => {
-                        self.ask(to, from, transaction);
+                        self.record_query(to, from, transaction);
                         let source = self.addresses.address(from);
-                        self.stores.asked(at, to, (from, source), &query);
+                        self.stores.record_query(at, to, (from, source), &query);
                         return;
                     }
                     Body::Reply(reply) => (transaction, Some(reply.id)),
@@ -310,8 +314,8 @@ impl Watch for Inspector {
             Err(malformed) => {
                 self.garbage += 1;
                 // A malformed query may get an error response.
-                if let Some(answer) = malformed.answer() {
-                    self.ask(to, from, bytes_hash(answer.transaction));
+                if let Some(response) = malformed.response() {
+                    self.record_query(to, from, bytes_hash(response.transaction));
                     if let Some(question) = &mut self.question {
                         question.is_malformed = true;
                     }
@@ -321,16 +325,16 @@ impl Watch for Inspector {
         };
         let own = self.seen(to).id;
         let pair = self.seen(to).pair(from);
-        let asked = pair
+        let position = pair
             .pending
             .iter()
             .position(|(_, sent)| *sent == transaction);
-        let Some(place) = asked else {
+        let Some(index) = position else {
             self.unasked += 1;
             return;
         };
-        let (sent, _) = pair.pending.remove(place);
-        pair.has_answered = true;
+        let (sent, _) = pair.pending.remove(index);
+        pair.has_responded = true;
         let Some(id) = id else { return };
         let word = id_word(id);
         pair.ids.retain(|known| *known != word);
@@ -342,8 +346,8 @@ impl Watch for Inspector {
             self.entering = Some((to, self.addresses.address(from), id));
         }
         let depth = own.shared_bits(id) as usize;
-        if let Some(heard) = self.seen(to).heard.get_mut(depth) {
-            *heard = at;
+        if let Some(last_response) = self.seen(to).last_response.get_mut(depth) {
+            *last_response = at;
         }
     }
 
@@ -372,10 +376,10 @@ impl Watch for Inspector {
             .filter(|(entered, ..)| *entered == node);
         if let Some((_, address, id)) = entering
             && !self.is_black_box
-            && let Some(room) = has_room_for(core, address, id)
+            && let Some(reason) = has_room_for(core, address, id)
         {
             let message = format!(
-                "{id} at {address} responded and {room}, but it is not in the routing table"
+                "{id} at {address} responded and {reason}, but it is not in the routing table"
             );
             self.fail(at, node, "entry", message);
         }
@@ -387,7 +391,7 @@ impl Watch for Inspector {
 
     fn adopted(&mut self, node: u32, other: u32, id: Id) {
         let pair = self.seen(node).pair(other);
-        pair.has_answered = true;
+        pair.has_responded = true;
         pair.ids.push(id_word(id));
     }
 
@@ -410,11 +414,11 @@ impl Inspector {
         datagram: &[u8],
         message: &Message<'_>,
     ) {
-        match self.stores.answered(at, from, datagram, message) {
+        match self.stores.check_response(at, from, datagram, message) {
             // The sender has verified its address by presenting a token that was sent there.
             Ok(true) => {
                 if let Some(to) = self.addresses.index(to) {
-                    self.seen(from).pair(to).has_answered = true;
+                    self.seen(from).pair(to).has_responded = true;
                 }
             }
             Ok(false) => {}
@@ -422,7 +426,7 @@ impl Inspector {
         }
     }
 
-    fn ask(&mut self, node: u32, from: u32, transaction: u64) {
+    fn record_query(&mut self, node: u32, from: u32, transaction: u64) {
         self.question = Some(Question {
             node,
             from,
@@ -442,24 +446,24 @@ fn has_room_for(core: &Node<SocketAddrV4>, address: SocketAddrV4, id: Id) -> Opt
     let depth = |id: Id| own.shared_bits(id).min(table.depth());
     let bucket = depth(id);
     let network = |address: SocketAddrV4| u32::from(*address.ip()) >> 8;
-    let (mut there, mut of_network) = (0, 0);
+    let (mut occupied, mut of_network) = (0, 0);
     for contact in table.contacts() {
         if contact.id == id || contact.address.ip() == address.ip() {
             return None;
         }
         if depth(contact.id) == bucket {
-            there += 1;
+            occupied += 1;
             of_network += usize::from(network(contact.address) == network(address));
         }
     }
     // The last bucket is split before it holds more than k.
-    let room = match bucket == table.depth() {
+    let capacity = match bucket == table.depth() {
         true => config.k,
         false => config.room(bucket as usize),
     };
-    let has_room = there < room && of_network < config.per_network && id != own;
+    let has_room = occupied < capacity && of_network < config.per_network && id != own;
     has_room.then(|| {
-        format!("its bucket has {there} of {room} contacts ({of_network} from its subnet)")
+        format!("its bucket has {occupied} of {capacity} contacts ({of_network} from its subnet)")
     })
 }
 
@@ -502,7 +506,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_to_a_query_is_in_order_and_a_second_one_is_not() {
+    fn a_response_to_a_query_is_valid_and_a_second_one_is_not() {
         let (mut inspector, other) = inspector();
         inspector.delivered(5, 1, 0, &ping(OTHER, b"ab"));
         inspector.sent(5, 0, other, &pong(OWN, b"ab"));
@@ -515,7 +519,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_to_an_answer_is_not_in_order() {
+    fn a_response_to_a_response_is_invalid() {
         let (mut inspector, other) = inspector();
         inspector.delivered(5, 1, 0, &pong(OTHER, b"ab"));
         inspector.sent(5, 0, other, &pong(OWN, b"ab"));
@@ -526,7 +530,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_with_another_transaction_or_after_a_wake_is_not_in_order() {
+    fn a_response_with_another_transaction_or_after_a_wake_is_invalid() {
         for woken in [false, true] {
             let (mut inspector, other) = inspector();
             inspector.delivered(5, 1, 0, &ping(OTHER, b"ab"));
@@ -543,58 +547,60 @@ mod tests {
     fn unverified_nodes_get_a_burst_of_responses_until_they_have_responded() {
         let (mut inspector, other) = inspector();
         let burst = RateLimits::default().query_burst;
-        let answer = |inspector: &mut Inspector, at| {
+        let respond = |inspector: &mut Inspector, at| {
             inspector.delivered(at, 1, 0, &ping(OTHER, b"ab"));
             inspector.sent(at, 0, other, &pong(OWN, b"ab"));
         };
-        (0..burst).for_each(|_| answer(&mut inspector, 5));
+        (0..burst).for_each(|_| respond(&mut inspector, 5));
         assert_eq!(broken(&inspector), None);
         let mut strict = inspector.clone();
-        answer(&mut strict, 5);
+        respond(&mut strict, 5);
         assert_eq!(broken(&strict), Some("amplification"));
 
         inspector.sent(5, 0, other, &ping(OWN, b"xy"));
         inspector.delivered(6, 1, 0, &super::tests::pong(OTHER, b"xy"));
-        assert!(inspector.has_answered(0, other, OTHER) && !inspector.has_answered(0, other, OWN));
-        assert_eq!(inspector.heard(0, 0), 6);
-        (0..burst).for_each(|_| answer(&mut inspector, 7));
+        assert!(
+            inspector.has_responded(0, other, OTHER) && !inspector.has_responded(0, other, OWN)
+        );
+        assert_eq!(inspector.last_response(0, 0), 6);
+        (0..burst).for_each(|_| respond(&mut inspector, 7));
         assert_eq!(broken(&inspector), None);
     }
 
     #[test]
-    fn an_answer_that_was_not_asked_for_proves_nothing() {
+    fn an_unsolicited_response_proves_nothing() {
         let (mut inspector, other) = inspector();
         inspector.sent(5, 0, other, &ping(OWN, b"xy"));
         inspector.delivered(6, 1, 0, &pong(OTHER, b"xz"));
-        assert!(!inspector.has_answered(0, other, OTHER));
+        assert!(!inspector.has_responded(0, other, OTHER));
         inspector.delivered(7, 1, 0, &pong(OTHER, b"xy"));
         inspector.began(8, 0, OWN);
-        assert!(!inspector.has_answered(0, other, OTHER), "it begins anew");
+        assert!(!inspector.has_responded(0, other, OTHER), "it begins anew");
         assert_eq!(inspector.began_at(0), 8);
     }
 
     #[test]
-    fn who_has_answered_and_finds_room_must_be_in_the_table() {
+    fn a_node_that_responded_and_fits_must_be_in_the_table() {
         let config = std::sync::Arc::new(Config::default());
         let chance = &mut holdfast_sim::overlay::Chance::new(1, 0, 0);
         let mut core = Node::new(OWN, config, 1, chance);
         let addresses = Addresses::new(0);
         let far = |n: u8| Id::new([0x80 | n; Id::LEN]);
-        let room = |core: &Node<SocketAddrV4>, n: u8| {
+        let fits = |core: &Node<SocketAddrV4>, n: u8| {
             has_room_for(core, addresses.address(n.into()), far(n)).is_some()
         };
-        assert!(room(&core, 1) && has_room_for(&core, addresses.address(1), OWN).is_none());
+        assert!(fits(&core, 1) && has_room_for(&core, addresses.address(1), OWN).is_none());
         let near = Id::new([1; Id::LEN]);
         let mut adopt = |n: u8, id| {
             let address = addresses.address(n.into());
             core.adopt(1, holdfast_kademlia::krpc::Contact { id, address });
-            room(&core, 99)
+            fits(&core, 99)
         };
         assert!(adopt(98, near));
         // The first bucket of a table that was split holds twice as many as others.
         let rooms: Vec<bool> = (1..=16).map(|n| adopt(n, far(n))).collect();
         assert_eq!(rooms.iter().rposition(|has_room| *has_room), Some(14));
-        assert!(!room(&core, 1), "he is there");
+        assert!(!fits(&core, 1), "he is there");
         assert!(has_room_for(&core, addresses.address(1), near).is_none());
         let second = Id::new([2; Id::LEN]);
         assert!(has_room_for(&core, addresses.address(99), second).is_some());
@@ -604,17 +610,17 @@ mod tests {
     fn what_is_malformed_gets_an_error_and_no_reply() {
         let (mut inspector, other) = inspector();
         let malformed = b"d1:ad2:id20:aaaaaaaaaaaaaaaaaaaae1:q4:pong1:t2:ab1:y1:qe";
-        assert!(Message::decode(malformed).is_err_and(|m| m.answer().is_some()));
-        let mut refusing = inspector.clone();
+        assert!(Message::decode(malformed).is_err_and(|m| m.response().is_some()));
+        let mut rejecting = inspector.clone();
         inspector.delivered(5, 1, 0, malformed);
         inspector.sent(5, 0, other, &pong(OWN, b"ab"));
         assert_eq!(broken(&inspector), Some("refuses-malformed"));
-        refusing.delivered(5, 1, 0, malformed);
+        rejecting.delivered(5, 1, 0, malformed);
         let mut error = Vec::new();
         let code = holdfast_kademlia::krpc::ErrorCode::MethodUnknown;
         Message::error(b"ab", code.into()).encode(&mut error);
-        refusing.sent(5, 0, other, &error);
-        assert_eq!(broken(&refusing), None);
+        rejecting.sent(5, 0, other, &error);
+        assert_eq!(broken(&rejecting), None);
     }
 
     #[test]

@@ -2,12 +2,12 @@
 //! partitions and Byzantine nodes. Faults are derived from the seed alone.
 
 mod byzantine;
+mod check;
 mod choose;
 mod history;
 mod inspect;
-mod judge;
 mod limits;
-mod portrait;
+mod overlay_summary;
 mod probe;
 mod store;
 mod trial;
@@ -133,10 +133,10 @@ pub fn run(run: &RunOptions, mutant: Option<Mutant>) -> Outcome {
     let seed = plan.seed;
     let chosen = choose::choose(seed, mutant);
     let (nodes, name) = (chosen.nodes, chosen.trial.name());
-    let (usual_hops, _) = judge::usual_hops(chosen.nodes, 0, chosen.config.k);
+    let (usual_hops, _) = check::usual_hops(chosen.nodes, 0, chosen.config.k);
     let mut trial = trial::Run::new(seed, chosen, run.black_box);
     trial.script = Script::new(&plan);
-    trial.painter = run.timeline.then(portrait::Painter::default);
+    trial.painter = run.timeline.then(overlay_summary::Painter::default);
     let ended = without_panic(|| {
         trial.run();
         Ok(())
@@ -161,7 +161,7 @@ pub fn run(run: &RunOptions, mutant: Option<Mutant>) -> Outcome {
         trace_hash: format!("{:016x}", trial.world.hash()),
         failure: trial.violation().map(failure),
     };
-    for (lie, count) in &trial.world.adversary().told {
+    for (lie, count) in &trial.world.adversary().counts {
         record.faults.insert(lie.name().to_owned(), *count);
     }
     record.cpu_ns = cpu_ns() - began;

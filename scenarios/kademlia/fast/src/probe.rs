@@ -18,7 +18,7 @@ use holdfast_kademlia::{
     },
 };
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     overlay::{Addresses, Chance, Post},
 };
 use std::{collections::BTreeMap, net::SocketAddrV4, num::NonZeroU16, sync::Arc};
@@ -32,8 +32,8 @@ const BUSY: u64 = 240 * SECOND;
 /// The ranges of the interval between a probe's steps, during and after the busy phase.
 const PACES: [(u64, u64); 2] = [(400 * MS, 700 * MS), (4 * SECOND, 12 * SECOND)];
 /// The maximum number of tokens per probe, and of pending queries.
-const MOST_GRANTS: usize = 48;
-const MOST_ASKED: usize = 64;
+const MAX_GRANTS: usize = 48;
+const MAX_PENDING: usize = 64;
 /// The number of nodes that a probe targets at a time, and for how long.
 const VICTIMS: u64 = 3;
 const BOTHERS_FOR: u64 = 100 * SECOND;
@@ -73,7 +73,7 @@ pub struct Foreign {
 
 /// The target for which a token was requested.
 #[derive(Clone, Copy, Debug)]
-enum What {
+enum Subject {
     /// One of the probes' own items, with this salt.
     Own(usize),
     /// An immutable value.
@@ -89,7 +89,7 @@ enum What {
 #[derive(Clone, Debug)]
 struct Grant {
     victim: SocketAddrV4,
-    what: What,
+    subject: Subject,
     token: Vec<u8>,
 }
 
@@ -107,13 +107,13 @@ struct Probe {
 pub struct Probes {
     addresses: Addresses,
     seed: u64,
-    draws: Draws,
+    rng: SeededRng,
     key: Arc<SecretKey>,
     began: u64,
     /// Honest nodes have indices below this.
     honest: u32,
     all: Vec<Probe>,
-    asked: BTreeMap<u32, (u32, SocketAddrV4, What)>,
+    pending: BTreeMap<u32, (u32, SocketAddrV4, Subject)>,
     transactions: u32,
     /// The highest sequence number of the probes' own items.
     sequence: i64,
@@ -128,12 +128,12 @@ impl Probes {
         Probes {
             addresses,
             seed,
-            draws: Draws::new(seed, Domain::Scenario, 1 << 41),
+            rng: SeededRng::new(seed, Domain::Scenario, 1 << 41),
             key: Arc::new(SecretKey::from_seed(&secret)),
             began: 0,
             honest: 0,
             all: Vec::new(),
-            asked: BTreeMap::new(),
+            pending: BTreeMap::new(),
             transactions: 0,
             sequence: 1,
             foreign: Vec::new(),
@@ -153,7 +153,7 @@ impl Probes {
 
     /// Records an item that a client has put.
     pub fn learn(&mut self, item: Foreign) {
-        if self.foreign.len() >= MOST_GRANTS {
+        if self.foreign.len() >= MAX_GRANTS {
             self.foreign.remove(0);
         }
         self.foreign.push(item);
@@ -164,8 +164,8 @@ impl Probes {
         let count = self.foreign.len() as u64;
         let any = (count > 0).then(|| chance % count)?;
         let mut all = self.foreign.iter();
-        let here = all.find(|item| item::mutable_target(&item.key, &item.salt) == target);
-        here.or(self.foreign.get(any as usize))
+        let found = all.find(|item| item::mutable_target(&item.key, &item.salt) == target);
+        found.or(self.foreign.get(any as usize))
     }
 
     /// Returns whether a node is a probe.
@@ -173,13 +173,13 @@ impl Probes {
         self.all.iter().any(|probe| probe.node == node)
     }
 
-    fn place(&self, node: u32) -> usize {
+    fn index_of(&self, node: u32) -> usize {
         let mut all = self.all.iter();
         all.position(|probe| probe.node == node).unwrap_or(0)
     }
 
     fn chance(&mut self) -> Chance {
-        Chance::new(self.draws.bits(), 0, 0)
+        Chance::new(self.rng.bits(), 0, 0)
     }
 
     /// Handles a response.
@@ -190,8 +190,8 @@ impl Probes {
         let Ok(transaction) = message.transaction.try_into().map(u32::from_be_bytes) else {
             return;
         };
-        let asked = self.asked.remove(&transaction);
-        let Some((requester, victim, what)) = asked else {
+        let pending = self.pending.remove(&transaction);
+        let Some((requester, victim, subject)) = pending else {
             return;
         };
         let Some(token) = reply
@@ -200,86 +200,86 @@ impl Probes {
         else {
             return;
         };
-        let place = self.place(own);
-        let grants = &mut self.all[place].grants;
-        if grants.len() >= MOST_GRANTS {
+        let index = self.index_of(own);
+        let grants = &mut self.all[index].grants;
+        if grants.len() >= MAX_GRANTS {
             // Evict at random, so that some tokens are kept long enough to expire.
-            let goes = self.draws.range(0, MOST_GRANTS as u64) as usize;
+            let goes = self.rng.range(0, MAX_GRANTS as u64) as usize;
             grants.swap_remove(goes);
         }
         let token = token.to_vec();
-        self.all[place].grants.push(Grant {
+        self.all[index].grants.push(Grant {
             victim,
-            what,
+            subject,
             token,
         });
     }
 
     /// Runs the next step of a probe.
     pub fn wake(&mut self, now: u64, own: u32, post: &mut Post) {
-        let (least, most) = PACES[usize::from(now - self.began > BUSY)];
-        post.wake(now + self.draws.range(least, most), own);
-        let place = self.place(own);
-        if place == 0 && self.all[0].hoarded <= 2 * HOARD {
+        let (min, max) = PACES[usize::from(now - self.began > BUSY)];
+        post.wake(now + self.rng.range(min, max), own);
+        let index = self.index_of(own);
+        if index == 0 && self.all[0].hoarded <= 2 * HOARD {
             self.hoard(post);
             return;
         }
         let victim = self.victim(now, own);
-        match self.draws.range(0, 100) {
+        match self.rng.range(0, 100) {
             0..12 => self.garble(own, victim, post),
             12..16 => self.sample(own, victim, post),
             16..60 => {
-                let what = self.any_what();
-                self.ask(own, victim, what, post);
+                let subject = self.any_what();
+                self.request_token(own, victim, subject, post);
             }
-            _ if self.all[place].grants.is_empty() => {
-                let what = self.any_what();
-                self.ask(own, victim, what, post);
+            _ if self.all[index].grants.is_empty() => {
+                let subject = self.any_what();
+                self.request_token(own, victim, subject, post);
             }
-            _ => self.use_grant(place, post),
+            _ => self.use_grant(index, post),
         }
     }
 
     /// Returns one of the nodes that a probe currently targets.
     fn victim(&mut self, now: u64, own: u32) -> SocketAddrV4 {
-        let which = self.draws.range(0, VICTIMS);
+        let which = self.rng.range(0, VICTIMS);
         let turn = now / BOTHERS_FOR * VICTIMS + which;
-        let bits = Draws::new(self.seed, Domain::Target, u64::from(own)).nth(turn);
+        let bits = SeededRng::new(self.seed, Domain::Target, u64::from(own)).nth(turn);
         let node = bits % u64::from(self.honest.max(1));
         self.addresses.address(node as u32)
     }
 
-    fn any_what(&mut self) -> What {
+    fn any_what(&mut self) -> Subject {
         let others = self.foreign.len() as u64;
-        match self.draws.range(0, 10) {
-            0..3 => What::Own(self.draws.range(0, SALTS.len() as u64) as usize),
-            3..5 => What::Value(self.draws.range(0, 12)),
-            5 | 6 => What::Torrent(self.torrent()),
-            7 | 8 if others > 0 => What::Foreign(self.draws.range(0, others) as usize),
-            9 if others > 0 => What::Mismatch(self.draws.range(0, others) as usize),
-            _ => What::Own(0),
+        match self.rng.range(0, 10) {
+            0..3 => Subject::Own(self.rng.range(0, SALTS.len() as u64) as usize),
+            3..5 => Subject::Value(self.rng.range(0, 12)),
+            5 | 6 => Subject::Torrent(self.torrent()),
+            7 | 8 if others > 0 => Subject::Foreign(self.rng.range(0, others) as usize),
+            9 if others > 0 => Subject::Mismatch(self.rng.range(0, others) as usize),
+            _ => Subject::Own(0),
         }
     }
 
     fn torrent(&mut self) -> Id {
-        let which = self.draws.range(0, 4);
+        let which = self.rng.range(0, 4);
         Id::random(&mut Chance::new(self.seed, u32::MAX, which as u32))
     }
 
-    fn target(&self, what: What) -> Id {
-        match what {
-            What::Own(salt) => item::mutable_target(self.key.public(), SALTS[salt]),
-            What::Value(n) => {
+    fn target(&self, subject: Subject) -> Id {
+        match subject {
+            Subject::Own(salt) => item::mutable_target(self.key.public(), SALTS[salt]),
+            Subject::Value(n) => {
                 let value = value(n);
                 item::immutable_target(Raw::parse(&value).expect("it was written"))
             }
-            What::Torrent(info_hash) => info_hash,
-            What::Foreign(place) => {
-                let item = &self.foreign[place];
+            Subject::Torrent(info_hash) => info_hash,
+            Subject::Foreign(index) => {
+                let item = &self.foreign[index];
                 item::mutable_target(&item.key, &item.salt)
             }
-            What::Mismatch(place) => {
-                let item = &self.foreign[place];
+            Subject::Mismatch(index) => {
+                let item = &self.foreign[index];
                 item::mutable_target(&item.key, &other_salt(&item.salt))
             }
         }
@@ -294,7 +294,7 @@ impl Probes {
         post: &mut Post,
     ) -> u32 {
         self.transactions += 1;
-        let mut query = Query::new(self.all[self.place(from)].id, call);
+        let mut query = Query::new(self.all[self.index_of(from)].id, call);
         query.is_read_only = true;
         let transaction = self.transactions.to_be_bytes();
         post.send(from, to, |bytes| {
@@ -303,29 +303,26 @@ impl Probes {
         self.transactions
     }
 
-    fn ask(&mut self, own: u32, victim: SocketAddrV4, what: What, post: &mut Post) {
-        let target = self.target(what);
-        let call = match what {
-            What::Torrent(info_hash) => Call::GetPeers {
+    fn request_token(&mut self, own: u32, victim: SocketAddrV4, subject: Subject, post: &mut Post) {
+        let target = self.target(subject);
+        let call = match subject {
+            Subject::Torrent(info_hash) => Call::GetPeers {
                 info_hash,
                 want: None,
-                no_seeds: self.draws.chance(0.2),
-                scrape: self.draws.chance(0.25),
+                no_seeds: self.rng.chance(0.2),
+                scrape: self.rng.chance(0.25),
             },
             _ => Call::Get {
                 target,
-                sequence: self
-                    .draws
-                    .chance(0.2)
-                    .then(|| self.draws.range(0, 4) as i64),
+                sequence: self.rng.chance(0.2).then(|| self.rng.range(0, 4) as i64),
                 want: None,
             },
         };
         let transaction = self.send(own, victim, call, ITEM_REPLY_LIMIT_BYTES, post);
-        if self.asked.len() >= MOST_ASKED {
-            self.asked.pop_first();
+        if self.pending.len() >= MAX_PENDING {
+            self.pending.pop_first();
         }
-        self.asked.insert(transaction, (own, victim, what));
+        self.pending.insert(transaction, (own, victim, subject));
     }
 
     fn sample(&mut self, own: u32, victim: SocketAddrV4, post: &mut Post) {
@@ -346,12 +343,11 @@ impl Probes {
         }
         let of = Id::random(&mut Chance::new(self.seed, u32::MAX - 1, step / 2));
         if step.is_multiple_of(2) {
-            self.ask(own, victim, What::Torrent(of), post);
+            self.request_token(own, victim, Subject::Torrent(of), post);
             return;
         }
         let grants = &self.all[0].grants;
-        let is_it =
-            |grant: &&Grant| matches!(grant.what, What::Torrent(info_hash) if info_hash == of);
+        let is_it = |grant: &&Grant| matches!(grant.subject, Subject::Torrent(info_hash) if info_hash == of);
         if let Some(grant) = grants.iter().find(is_it).cloned() {
             let port = AnnouncedPort::Implied { fallback: None };
             self.announce(own, &grant.token, of, port, victim, post);
@@ -371,33 +367,33 @@ impl Probes {
             info_hash,
             port,
             token,
-            is_seed: self.draws.chance(0.3),
+            is_seed: self.rng.chance(0.3),
         };
         self.send(from, to, call, 0, post);
     }
 
     /// Sends a write with a valid or invalid token.
-    fn use_grant(&mut self, place: usize, post: &mut Post) {
-        let count = self.all[place].grants.len() as u64;
-        let grant = self.all[place].grants[self.draws.range(0, count) as usize].clone();
+    fn use_grant(&mut self, index: usize, post: &mut Post) {
+        let count = self.all[index].grants.len() as u64;
+        let grant = self.all[index].grants[self.rng.range(0, count) as usize].clone();
         let mut token = grant.token.clone();
-        let mut from = self.all[place].node;
-        match self.draws.range(0, 20) {
+        let mut from = self.all[index].node;
+        match self.rng.range(0, 20) {
             // A different probe writes, using this probe's token.
-            0..4 => from = self.all[(place + 1) % self.all.len()].node,
-            4 => token[0] ^= 1 << self.draws.range(0, 8),
+            0..4 => from = self.all[(index + 1) % self.all.len()].node,
+            4 => token[0] ^= 1 << self.rng.range(0, 8),
             5 => token.clear(),
             6 => {
                 // Use the token from a different request.
-                let other = self.draws.range(0, count) as usize;
-                token.clone_from(&self.all[place].grants[other].token);
+                let other = self.rng.range(0, count) as usize;
+                token.clone_from(&self.all[index].grants[other].token);
             }
             _ => {}
         }
-        match grant.what {
-            What::Torrent(info_hash) => {
-                let port = NonZeroU16::new(self.draws.range(1, 65_536) as u16);
-                match (self.draws.range(0, 3), port) {
+        match grant.subject {
+            Subject::Torrent(info_hash) => {
+                let port = NonZeroU16::new(self.rng.range(1, 65_536) as u16);
+                match (self.rng.range(0, 3), port) {
                     (0, _) => self.announce_nowhere(from, &token, info_hash, grant.victim, post),
                     (1, Some(port)) => {
                         let port = AnnouncedPort::Given(port);
@@ -409,42 +405,42 @@ impl Probes {
                     }
                 }
             }
-            What::Value(n) => {
+            Subject::Value(n) => {
                 let value = value(n);
                 self.put(from, &token, &value, None, grant.victim, post);
             }
-            What::Own(salt) => {
+            Subject::Own(salt) => {
                 let (salt, key) = (SALTS[salt], self.key.clone());
-                let sequence = self.draws.range(0, self.sequence as u64 + 2) as i64;
+                let sequence = self.rng.range(0, self.sequence as u64 + 2) as i64;
                 self.sequence = self.sequence.max(sequence);
-                let value = value(self.draws.range(0, 3));
+                let value = value(self.rng.range(0, 3));
                 let raw = Raw::parse(&value).expect("it was written");
                 let mut signature = key.sign(salt, sequence, raw).expect("it can be signed");
-                if self.draws.chance(0.1) {
-                    signature[self.draws.range(0, 64) as usize] ^= 1;
+                if self.rng.chance(0.1) {
+                    signature[self.rng.range(0, 64) as usize] ^= 1;
                 }
-                let any = self.draws.range(0, self.sequence as u64 + 1) as i64;
+                let any = self.rng.range(0, self.sequence as u64 + 1) as i64;
                 let mutable = MutablePut {
                     key: key.public(),
                     salt,
                     sequence,
                     signature: &signature,
-                    cas: self.draws.chance(0.4).then_some(any),
+                    cas: self.rng.chance(0.4).then_some(any),
                 };
                 self.put(from, &token, &value, Some(mutable), grant.victim, post);
             }
-            What::Foreign(other) => {
+            Subject::Foreign(other) => {
                 let mut item = self.foreign[other].clone();
-                match self.draws.range(0, 4) {
+                match self.rng.range(0, 4) {
                     // Unchanged, so the signature is valid.
                     0 => {}
-                    1 => item.value = value(100 + self.draws.range(0, 100)),
+                    1 => item.value = value(100 + self.rng.range(0, 100)),
                     2 => item.sequence += 1,
-                    _ => item.signature[self.draws.range(0, 64) as usize] ^= 1,
+                    _ => item.signature[self.rng.range(0, 64) as usize] ^= 1,
                 }
                 self.put_foreign(from, &token, &item, grant.victim, post);
             }
-            What::Mismatch(other) => {
+            Subject::Mismatch(other) => {
                 let mut item = self.foreign[other].clone();
                 item.salt = other_salt(&item.salt);
                 self.put_foreign(from, &token, &item, grant.victim, post);
@@ -499,7 +495,7 @@ impl Probes {
     ) {
         self.transactions += 1;
         let transaction = self.transactions.to_be_bytes();
-        let id = self.all[self.place(from)].id;
+        let id = self.all[self.index_of(from)].id;
         post.send(from, to, |bytes| {
             write_dictionary(bytes, |top| {
                 top.dictionary(b"a", |arguments| {
@@ -518,7 +514,7 @@ impl Probes {
 
     /// Sends a query with invalid arguments, or a ping with invalid bencode after its last key.
     fn garble(&mut self, from: u32, to: SocketAddrV4, post: &mut Post) {
-        let depth = self.draws.range(33, 500) as usize;
+        let depth = self.rng.range(33, 500) as usize;
         let nested = format!("1:z{}{}e", "l".repeat(depth), "e".repeat(depth));
         let endings = [
             "1:zi-0ee",
@@ -534,9 +530,9 @@ impl Probes {
             "1:zle",
             &nested,
         ];
-        let ((method, arguments), ending) = match self.draws.chance(0.4) {
-            true => (*self.draws.pick(&INVALID_CALLS), "e"),
-            false => (("ping", "d2:id20:#e"), *self.draws.pick(&endings)),
+        let ((method, arguments), ending) = match self.rng.chance(0.4) {
+            true => (*self.rng.pick(&INVALID_CALLS), "e"),
+            false => (("ping", "d2:id20:#e"), *self.rng.pick(&endings)),
         };
         let arguments = arguments.replace('#', &"i".repeat(Id::LEN));
         post.send(from, to, |bytes| {
@@ -583,7 +579,7 @@ mod tests {
     }
 
     #[test]
-    fn what_it_garbles_is_refused_by_every_reader() {
+    fn what_it_garbles_is_rejected_by_every_reader() {
         let mut probes = Probes::new(1, Addresses::new(0));
         probes.enlist(0, 7, Id::MAX, 7);
         let to = Addresses::new(0).address(0);

@@ -14,8 +14,8 @@
 
 use super::{
     World,
+    check::{self, ENDS_WITHIN, Expected},
     history::{Demand, Histories, LASTS, Misses},
-    judge::{self, ENDS_WITHIN, Expected},
     probe::{Foreign, value},
 };
 use holdfast_kademlia::{
@@ -26,7 +26,7 @@ use holdfast_kademlia::{
 };
 use holdfast_sim::{
     check::Violation,
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     overlay::{BEGIN, Chance, Ended},
 };
 use std::{
@@ -61,14 +61,14 @@ struct Writing {
 #[derive(Debug)]
 struct Task {
     at: u64,
-    what: What,
+    kind: TaskKind,
 }
 
 #[derive(Debug)]
-enum What {
+enum TaskKind {
     Put {
         /// The index among the puts to its target.
-        place: usize,
+        index: usize,
         is_mutable: bool,
         has_cas: bool,
     },
@@ -88,8 +88,8 @@ enum What {
     Peers {
         info_hash: Id,
         /// Each peer known to one of the closest nodes, with the nodes that know it.
-        wanted: Vec<(SocketAddrV4, Vec<u32>)>,
-        told: BTreeSet<SocketAddrV4>,
+        expected: Vec<(SocketAddrV4, Vec<u32>)>,
+        reported: BTreeSet<SocketAddrV4>,
     },
     Sample,
 }
@@ -106,7 +106,7 @@ pub enum Mix {
 /// Counts of expected results and of misses.
 #[derive(Clone, Copy, Debug, Default)]
 struct Tally {
-    wanted: u64,
+    total: u64,
     missed: u64,
     /// The expected number of misses.
     expected: f64,
@@ -115,20 +115,20 @@ struct Tally {
 impl Tally {
     /// Records one result, which may be missed with probability `miss`.
     fn add(&mut self, miss: f64, is_found: bool) {
-        self.wanted += 1;
+        self.total += 1;
         self.expected += miss;
         self.missed += u64::from(!is_found);
     }
 
     fn check(&self, property: &'static str) -> Result<(), Violation> {
-        if self.wanted == 0 {
+        if self.total == 0 {
             return Ok(());
         }
-        let most = judge::allowed(self.wanted, self.expected / self.wanted as f64);
-        if self.missed > most {
+        let max = check::allowed(self.total, self.expected / self.total as f64);
+        if self.missed > max {
             let message = format!(
-                "{} of {} missed; at most {most} allowed",
-                self.missed, self.wanted
+                "{} of {} missed; at most {max} allowed",
+                self.missed, self.total
             );
             return Err(Violation::new(property, message));
         }
@@ -184,11 +184,11 @@ pub fn describe(request: &Request) -> String {
 impl Storage {
     /// Creates the workload for nodes that keep items for `lifetime` nanoseconds.
     pub fn new(seed: u64, lifetime: u64) -> Self {
-        let mut draws = Draws::new(seed, Domain::Workload, 0);
+        let mut rng = SeededRng::new(seed, Domain::Workload, 0);
         let keys = (0..KEYS).map(|_| {
             let mut secret = [0; 32];
             let words = secret.chunks_exact_mut(8);
-            words.for_each(|word| word.copy_from_slice(&draws.bits().to_be_bytes()));
+            words.for_each(|word| word.copy_from_slice(&rng.bits().to_be_bytes()));
             SecretKey::from_seed(&secret)
         });
         let keys: Vec<_> = keys.collect();
@@ -228,33 +228,33 @@ impl Storage {
     }
 
     /// Starts one random operation.
-    pub fn act(&mut self, world: &mut World, draws: &mut Draws, mix: Mix) {
+    pub fn act(&mut self, world: &mut World, rng: &mut SeededRng, mix: Mix) {
         let writes = match mix {
             Mix::Write => 0.8,
             Mix::Read => 0.15,
         };
-        match (draws.chance(writes), draws.range(0, 10)) {
-            (true, 0..3) => self.put_value(world, draws),
-            (true, 3..7) => self.write(world, draws),
-            (true, _) => self.announce(world, draws),
-            (false, 0..3) => self.get_value(world, draws),
-            (false, 3..7) => self.read(world, draws),
-            (false, 7..9) => self.find_peers(world, draws),
+        match (rng.chance(writes), rng.range(0, 10)) {
+            (true, 0..3) => self.put_value(world, rng),
+            (true, 3..7) => self.write(world, rng),
+            (true, _) => self.announce(world, rng),
+            (false, 0..3) => self.get_value(world, rng),
+            (false, 3..7) => self.read(world, rng),
+            (false, 7..9) => self.find_peers(world, rng),
             (false, _) => {
-                let target = self.torrents[draws.range(0, TORRENTS.into()) as usize];
-                self.begin(world, None, Request::Sample { target }, What::Sample);
+                let target = self.torrents[rng.range(0, TORRENTS.into()) as usize];
+                self.begin(world, None, Request::Sample { target }, TaskKind::Sample);
             }
         }
     }
 
-    fn begin(&mut self, world: &mut World, node: Option<u32>, request: Request, what: What) {
+    fn begin(&mut self, world: &mut World, node: Option<u32>, request: Request, kind: TaskKind) {
         let Some(node) = node.or_else(|| world.any()) else {
             return;
         };
         let at = world.now();
         self.started.push((node, describe(&request)));
         if let Some(Ok(lookup)) = world.look_up(node, request) {
-            self.tasks.insert((node, lookup), Task { at, what });
+            self.tasks.insert((node, lookup), Task { at, kind });
         }
     }
 
@@ -264,8 +264,8 @@ impl Storage {
         let Ok(target) = Request::Put(request.clone()).target() else {
             return;
         };
-        let what = What::Put {
-            place: self.histories.put(world.now(), target, &request),
+        let kind = TaskKind::Put {
+            index: self.histories.put(world.now(), target, &request),
             is_mutable,
             has_cas,
         };
@@ -278,12 +278,12 @@ impl Storage {
                 signature: signed.signature,
             });
         }
-        self.begin(world, None, Request::Put(request), what);
+        self.begin(world, None, Request::Put(request), kind);
     }
 
-    fn put_value(&mut self, world: &mut World, draws: &mut Draws) {
+    fn put_value(&mut self, world: &mut World, rng: &mut SeededRng) {
         let request = PutRequest {
-            value: value(FIRST_VALUE + draws.range(0, 1 << 30)),
+            value: value(FIRST_VALUE + rng.range(0, 1 << 30)),
             mutable: None,
         };
         if let Ok(target) = Request::Put(request.clone()).target() {
@@ -293,35 +293,35 @@ impl Storage {
     }
 
     /// Tries to update an item with a new, the current or a stale sequence number, sometimes from two writers at once.
-    fn write(&mut self, world: &mut World, draws: &mut Draws) {
-        let place = draws.range(0, self.writings.len() as u64) as usize;
-        let last = self.writings[place].sequence;
-        let sequence = match draws.range(0, 10) {
+    fn write(&mut self, world: &mut World, rng: &mut SeededRng) {
+        let index = rng.range(0, self.writings.len() as u64) as usize;
+        let last = self.writings[index].sequence;
+        let sequence = match rng.range(0, 10) {
             0 if last > 1 => last - 1,
             1 if last > 0 => last,
             2 => last + 3,
             _ => last + 1,
         };
-        let cas = match draws.range(0, 10) {
+        let cas = match rng.range(0, 10) {
             0..3 => Some(last),
             3 => Some((last - 1).max(0)),
             4 => Some(last + 1),
             _ => None,
         };
-        let writers = if draws.chance(0.25) { 2 } else { 1 };
+        let writers = if rng.chance(0.25) { 2 } else { 1 };
         for _ in 0..writers {
-            let value = value(FIRST_VALUE + draws.range(0, 1 << 30));
-            let request = self.sign(place, sequence, value, cas);
+            let value = value(FIRST_VALUE + rng.range(0, 1 << 30));
+            let request = self.sign(index, sequence, value, cas);
             if sequence > last {
-                self.writings[place].sequence = sequence;
-                self.writings[place].last = Some(request.clone());
+                self.writings[index].sequence = sequence;
+                self.writings[index].last = Some(request.clone());
             }
             self.put(world, request);
         }
     }
 
-    fn sign(&self, place: usize, sequence: i64, value: Vec<u8>, cas: Option<i64>) -> PutRequest {
-        let writing = &self.writings[place];
+    fn sign(&self, index: usize, sequence: i64, value: Vec<u8>, cas: Option<i64>) -> PutRequest {
+        let writing = &self.writings[index];
         let key = &self.keys[writing.key];
         let raw = Raw::parse(&value).expect("values are well-formed");
         let signature = key.sign(writing.salt, sequence, raw);
@@ -344,10 +344,10 @@ impl Storage {
     }
 
     /// Republishes the latest version of an item, as a publisher does every hour to keep it stored.
-    pub fn put_again(&mut self, world: &mut World, place: usize) {
-        let again = match place.checked_sub(self.values.len()) {
-            None => Some(self.values[place].1.clone()),
-            Some(place) => self.writings[place].last.clone(),
+    pub fn put_again(&mut self, world: &mut World, index: usize) {
+        let again = match index.checked_sub(self.values.len()) {
+            None => Some(self.values[index].1.clone()),
+            Some(index) => self.writings[index].last.clone(),
         };
         let Some(mut request) = again else { return };
         if let Some(signed) = &mut request.mutable {
@@ -356,10 +356,10 @@ impl Storage {
         self.put(world, request);
     }
 
-    fn announce(&mut self, world: &mut World, draws: &mut Draws) {
-        let info_hash = self.torrents[draws.range(0, TORRENTS.into()) as usize];
-        let port = match draws.chance(0.5) {
-            true => NonZeroU16::new(draws.range(1, 65_536) as u16),
+    fn announce(&mut self, world: &mut World, rng: &mut SeededRng) {
+        let info_hash = self.torrents[rng.range(0, TORRENTS.into()) as usize];
+        let port = match rng.chance(0.5) {
+            true => NonZeroU16::new(rng.range(1, 65_536) as u16),
             false => None,
         };
         let Some(node) = world.any() else { return };
@@ -370,22 +370,22 @@ impl Storage {
         let request = Request::Announce {
             info_hash,
             port,
-            is_seed: draws.chance(0.3),
+            is_seed: rng.chance(0.3),
         };
-        self.begin(world, Some(node), request, What::Announce { info_hash });
+        self.begin(world, Some(node), request, TaskKind::Announce { info_hash });
     }
 
-    fn get_value(&mut self, world: &mut World, draws: &mut Draws) {
+    fn get_value(&mut self, world: &mut World, rng: &mut SeededRng) {
         let count = self.values.len() as u64;
         if count > 0 {
-            let (target, _) = self.values[draws.range(0, count) as usize];
+            let (target, _) = self.values[rng.range(0, count) as usize];
             self.get(world, target, b"", false);
         }
     }
 
-    fn read(&mut self, world: &mut World, draws: &mut Draws) {
-        let place = draws.range(0, self.writings.len() as u64) as usize;
-        let writing = &self.writings[place];
+    fn read(&mut self, world: &mut World, rng: &mut SeededRng) {
+        let index = rng.range(0, self.writings.len() as u64) as usize;
+        let writing = &self.writings[index];
         let (key, salt) = (self.keys[writing.key].public(), writing.salt);
         self.get(world, item::mutable_target(key, salt), salt, true);
     }
@@ -409,14 +409,20 @@ impl Storage {
         let at = world.now() + LASTS;
         let stores = &world.watch().stores;
         let closest = Self::closest(world, target, node).into_iter();
-        let held = closest.filter_map(|other| {
+        let versions = closest.filter_map(|other| {
             let version = stores.item(at, other, target)?;
             Some((other, version.sequence))
         });
-        let held: Vec<_> = held.collect();
-        let best = held.iter().map(|(_, sequence)| *sequence).max().flatten();
-        let holders = held.into_iter().filter(|(_, sequence)| *sequence == best);
-        let what = What::Get {
+        let versions: Vec<_> = versions.collect();
+        let best = versions
+            .iter()
+            .map(|(_, sequence)| *sequence)
+            .max()
+            .flatten();
+        let holders = versions
+            .into_iter()
+            .filter(|(_, sequence)| *sequence == best);
+        let kind = TaskKind::Get {
             target,
             best,
             holders: holders.map(|(other, _)| other).collect(),
@@ -428,53 +434,53 @@ impl Storage {
             salt: salt.to_vec(),
             is_mutable,
         };
-        self.begin(world, Some(node), request, what);
+        self.begin(world, Some(node), request, kind);
     }
 
-    fn find_peers(&mut self, world: &mut World, draws: &mut Draws) {
-        let info_hash = self.torrents[draws.range(0, TORRENTS.into()) as usize];
+    fn find_peers(&mut self, world: &mut World, rng: &mut SeededRng) {
+        let info_hash = self.torrents[rng.range(0, TORRENTS.into()) as usize];
         let Some(node) = world.any() else { return };
         let at = world.now() + LASTS;
-        let mut wanted: BTreeMap<SocketAddrV4, Vec<u32>> = BTreeMap::new();
+        let mut expected: BTreeMap<SocketAddrV4, Vec<u32>> = BTreeMap::new();
         for other in Self::closest(world, info_hash, node) {
             for peer in world.watch().stores.peers(at, other, info_hash) {
-                wanted.entry(peer).or_default().push(other);
+                expected.entry(peer).or_default().push(other);
             }
         }
-        let what = What::Peers {
+        let kind = TaskKind::Peers {
             info_hash,
-            wanted: wanted.into_iter().collect(),
-            told: BTreeSet::new(),
+            expected: expected.into_iter().collect(),
+            reported: BTreeSet::new(),
         };
         let request = Request::GetPeers {
             info_hash,
             no_seeds: false,
         };
-        self.begin(world, Some(node), request, what);
+        self.begin(world, Some(node), request, kind);
     }
 
     /// Handles a node's event if it belongs to one of this workload's lookups.
-    pub fn hear(&mut self, told: &Ended, world: &World) -> Result<(), Violation> {
-        let heard = match &told.event {
+    pub fn handle_event(&mut self, ended: &Ended, world: &World) -> Result<(), Violation> {
+        let result = match &ended.event {
             Event::Item {
                 lookup,
                 value,
                 version,
-            } => self.hear_item(told.at, (told.node, *lookup), value, *version),
-            Event::Peers { lookup, peers } => self.hear_peers((told.node, *lookup), peers),
-            Event::Finished(end) => match self.tasks.remove(&(told.node, end.lookup)) {
+            } => self.handle_item(ended.at, (ended.node, *lookup), value, *version),
+            Event::Peers { lookup, peers } => self.handle_peers((ended.node, *lookup), peers),
+            Event::Finished(end) => match self.tasks.remove(&(ended.node, end.lookup)) {
                 Some(task) => {
                     self.ended += 1;
-                    self.end(task, end, told, world)
+                    self.end(task, end, ended, world)
                 }
                 None => Ok(()),
             },
             Event::Samples { .. } | Event::SeenAt(_) => Ok(()),
         };
-        heard.map_err(|violation| violation.at(told.node).when(told.at))
+        result.map_err(|violation| violation.at(ended.node).when(ended.at))
     }
 
-    fn hear_item(
+    fn handle_item(
         &mut self,
         at: u64,
         of: (u32, LookupId),
@@ -482,13 +488,13 @@ impl Storage {
         version: Option<(i64, [u8; SIGNATURE_LEN])>,
     ) -> Result<(), Violation> {
         let Some(Task {
-            what: What::Get { target, found, .. },
+            kind: TaskKind::Get { target, found, .. },
             ..
         }) = self.tasks.get_mut(&of)
         else {
             return Ok(());
         };
-        self.histories.told(at, *target, value, version)?;
+        self.histories.check_value(at, *target, value, version)?;
         let sequence = version.map(|(sequence, _)| sequence);
         if found.is_some_and(|before| before >= sequence) {
             let message =
@@ -500,15 +506,17 @@ impl Storage {
         Ok(())
     }
 
-    fn hear_peers(&mut self, of: (u32, LookupId), peers: &[SocketAddr]) -> Result<(), Violation> {
+    fn handle_peers(&mut self, of: (u32, LookupId), peers: &[SocketAddr]) -> Result<(), Violation> {
         let Some(task) = self.tasks.get_mut(&of) else {
             return Ok(());
         };
-        let (info_hash, mut told) = match &mut task.what {
-            What::Peers {
-                info_hash, told, ..
-            } => (*info_hash, Some(told)),
-            What::Announce { info_hash } => (*info_hash, None),
+        let (info_hash, mut reported) = match &mut task.kind {
+            TaskKind::Peers {
+                info_hash,
+                reported,
+                ..
+            } => (*info_hash, Some(reported)),
+            TaskKind::Announce { info_hash } => (*info_hash, None),
             _ => return Ok(()),
         };
         for peer in peers {
@@ -521,8 +529,8 @@ impl Storage {
                 let message = format!("{peer} was returned for {info_hash} but never announced");
                 return Err(Violation::new("never-put", message));
             }
-            if let (Some(told), SocketAddr::V4(peer)) = (&mut told, peer) {
-                told.insert(*peer);
+            if let (Some(reported), SocketAddr::V4(peer)) = (&mut reported, peer) {
+                reported.insert(*peer);
                 self.found.1 += 1;
             }
         }
@@ -533,28 +541,28 @@ impl Storage {
         &mut self,
         task: Task,
         end: &Finished<SocketAddrV4>,
-        told: &Ended,
+        reported: &Ended,
         world: &World,
     ) -> Result<(), Violation> {
-        judge::check_end(told.node, end, world)?;
+        check::check_end(reported.node, end, world)?;
         let lives = |other: &&u32| {
             world.node(**other).is_some() && world.watch().began_at(**other) <= task.at
         };
         let misses = self.misses;
-        match task.what {
-            What::Put {
-                place,
+        match task.kind {
+            TaskKind::Put {
+                index,
                 is_mutable,
                 has_cas,
             } => {
                 self.check_put(end, is_mutable, has_cas)?;
-                self.histories.put_ended(told.at, place, end, world)
+                self.histories.put_ended(reported.at, index, end, world)
             }
-            What::Announce { .. } => {
+            TaskKind::Announce { .. } => {
                 self.check_rejections(end, &[])?;
-                self.check_asked(end)
+                self.check_queried(end)
             }
-            What::Get {
+            TaskKind::Get {
                 target,
                 best,
                 holders,
@@ -567,9 +575,9 @@ impl Storage {
                     self.items.add(misses.all(holders, 1.0), is_found);
                 }
                 if let (Some(misses), Some(demand)) = (misses, demand)
-                    && let Some(miss) = self
-                        .histories
-                        .miss(target, &demand, told.node, world, &misses)
+                    && let Some(miss) =
+                        self.histories
+                            .miss(target, &demand, reported.node, world, &misses)
                 {
                     let is_met = demand.is_met(found);
                     self.reads.add(miss, is_met);
@@ -577,17 +585,19 @@ impl Storage {
                 }
                 Ok(())
             }
-            What::Peers { wanted, told, .. } => {
-                for (peer, holders) in wanted {
+            TaskKind::Peers {
+                expected, reported, ..
+            } => {
+                for (peer, holders) in expected {
                     let holders = holders.iter().filter(lives).count();
                     if let Some(misses) = misses.filter(|_| holders > 0) {
-                        let is_found = told.contains(&peer);
+                        let is_found = reported.contains(&peer);
                         self.peers.add(misses.all(holders, 1.0), is_found);
                     }
                 }
                 Ok(())
             }
-            What::Sample => Ok(()),
+            TaskKind::Sample => Ok(()),
         }
     }
 
@@ -603,7 +613,7 @@ impl Storage {
             (true, true) => &[301, 302],
         };
         self.check_rejections(end, reasons)?;
-        self.check_asked(end)?;
+        self.check_queried(end)?;
         let count = end.closest.len();
         if self.is_calm && !is_mutable && (end.stored as usize != count || count == 0) {
             let message = format!(
@@ -617,12 +627,12 @@ impl Storage {
 
     /// Checks that at least half of the closest nodes were sent the store request. The others may have responded too
     /// late.
-    fn check_asked(&self, end: &Finished<SocketAddrV4>) -> Result<(), Violation> {
-        let refused: u32 = end.refusals.iter().map(|(_, count)| *count).sum();
-        let (asked, count) = ((end.stored + refused) as usize, end.closest.len());
-        if asked * 2 < count && !self.histories.has_byzantine_nodes {
+    fn check_queried(&self, end: &Finished<SocketAddrV4>) -> Result<(), Violation> {
+        let rejected: u32 = end.refusals.iter().map(|(_, count)| *count).sum();
+        let (queried, count) = ((end.stored + rejected) as usize, end.closest.len());
+        if queried * 2 < count && !self.histories.has_byzantine_nodes {
             let message = format!(
-                "only {asked} of {count} nodes responded to the put of {}",
+                "only {queried} of {count} nodes responded to the put of {}",
                 end.target
             );
             return Err(Violation::new("put-stores", message));
@@ -676,7 +686,7 @@ mod tests {
     #[test]
     fn what_is_missed_more_often_than_it_may_be_is_seen() {
         let tally = |missed| Tally {
-            wanted: 50,
+            total: 50,
             missed,
             expected: 0.05,
         };
@@ -687,7 +697,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_put_is_not_taken_for_found_and_nothing_older_is_told_later() {
+    fn what_nobody_put_is_not_found_and_nothing_older_is_returned_later() {
         let mut storage = Storage::new(1, u64::MAX);
         let put = |storage: &mut Storage, sequence| {
             let request = storage.sign(0, sequence, b"i1e".to_vec(), None);
@@ -699,18 +709,18 @@ mod tests {
         let (target, third) = put(&mut storage, 3);
         let (_, second) = put(&mut storage, 2);
         let of = (0, LookupId(1));
-        let what = What::Get {
+        let kind = TaskKind::Get {
             target,
             best: None,
             holders: Vec::new(),
             demand: None,
             found: None,
         };
-        storage.tasks.insert(of, Task { at: 0, what });
-        assert!(storage.hear_item(1, of, b"i1e", third).is_ok());
-        assert!(storage.hear_item(1, of, b"i1e", third).is_err(), "again");
-        assert!(storage.hear_item(1, of, b"i1e", second).is_err(), "older");
-        assert!(storage.hear_item(1, of, b"i2e", third).is_err());
+        storage.tasks.insert(of, Task { at: 0, kind });
+        assert!(storage.handle_item(1, of, b"i1e", third).is_ok());
+        assert!(storage.handle_item(1, of, b"i1e", third).is_err(), "again");
+        assert!(storage.handle_item(1, of, b"i1e", second).is_err(), "older");
+        assert!(storage.handle_item(1, of, b"i2e", third).is_err());
     }
 
     #[test]
@@ -720,13 +730,13 @@ mod tests {
         let peer = |port| SocketAddrV4::new([1, 2, 3, 4].into(), port);
         storage.announced.insert((info_hash, peer(7)));
         let of = (0, LookupId(1));
-        let what = What::Announce { info_hash };
-        storage.tasks.insert(of, Task { at: 0, what });
-        let mut hear = |port, has_byzantine_nodes| {
+        let kind = TaskKind::Announce { info_hash };
+        storage.tasks.insert(of, Task { at: 0, kind });
+        let mut receive = |port, has_byzantine_nodes| {
             storage.histories.has_byzantine_nodes = has_byzantine_nodes;
-            storage.hear_peers(of, &[peer(port).into()]).is_ok()
+            storage.handle_peers(of, &[peer(port).into()]).is_ok()
         };
-        assert!(hear(7, false) && !hear(8, false) && hear(8, true));
-        assert!(!hear(0, true));
+        assert!(receive(7, false) && !receive(8, false) && receive(8, true));
+        assert!(!receive(0, true));
     }
 }

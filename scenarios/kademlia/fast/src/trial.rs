@@ -3,17 +3,17 @@
 use super::{
     MARKS, World,
     byzantine::{ByzantineNodes, Lie},
+    check::{self, ENDS_WITHIN, Expected, IDLE_RATE, PendingLookup, Tally},
     choose::{Chosen, Stores, Trial},
     inspect::Inspector,
-    judge::{self, Asked, ENDS_WITHIN, Expected, IDLE_RATE, Tally},
-    portrait::Painter,
+    overlay_summary::Painter,
     probe::PROBES,
     store::{Mix, Storage, describe},
 };
 use holdfast_kademlia::{Event, Id, LookupId, Request};
 use holdfast_sim::{
     check::Violation,
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     marks::Marks,
     overlay::{Addresses, BEGIN, Overlay, Script, Setup},
     sometimes,
@@ -41,11 +41,11 @@ const NEWEST: u32 = 50;
 /// The deadline for a node without live contacts to rejoin: its maximum retry backoff plus the time to join.
 const REJOINS_WITHIN: u64 = 6 * MINUTE;
 /// The lookups per minute of an isolated node, enough to detect that no contact responds.
-const ALONE_PACE: u32 = 4;
+const ISOLATED_PACE: u32 = 4;
 /// The tolerated fraction of misses for data that the closest nodes hold, in the absence of faults.
 const MISSED_AT_LEAST: f64 = 0.001;
 /// The maximum number of isolated nodes.
-const MOST_ALONE: u64 = 6;
+const MAX_ISOLATED: u64 = 6;
 
 /// The contacts of a set of routing tables.
 type Tables = Vec<(u32, Vec<(Id, SocketAddrV4)>)>;
@@ -54,11 +54,11 @@ type Tables = Vec<(u32, Vec<(Id, SocketAddrV4)>)>;
 pub struct Run {
     pub world: World,
     chosen: Chosen,
-    draws: Draws,
+    rng: SeededRng,
     is_black_box: bool,
     requesters: Vec<u32>,
     looked: BTreeMap<u32, u32>,
-    asked: BTreeMap<(u32, LookupId), Asked>,
+    pending: BTreeMap<(u32, LookupId), PendingLookup>,
     tally: Tally,
     storage: Storage,
     ended: u64,
@@ -72,7 +72,7 @@ pub struct Run {
     looks: u32,
     next_look: u64,
     /// The tables at the last check. Set only while live contacts must not be evicted.
-    kept: Option<Tables>,
+    last_tables: Option<Tables>,
     violation: Option<(u64, Violation)>,
 }
 
@@ -94,16 +94,16 @@ impl Run {
         let mut inspector = Inspector::new(addresses, is_black_box, &chosen.config);
         inspector.checks_entry =
             chosen.trial.byzantine_nodes().is_none() && !matches!(chosen.trial, Trial::Comeback(_));
-        let (_, longest) = judge::usual_hops(chosen.nodes, 0, chosen.config.k);
+        let (_, longest) = check::usual_hops(chosen.nodes, 0, chosen.config.k);
         let storage = Storage::new(seed, chosen.config.items.lifetime);
         Run {
             world: Overlay::new(setup, byzantine_nodes, inspector),
             chosen,
-            draws: Draws::new(seed, Domain::Scenario, 1),
+            rng: SeededRng::new(seed, Domain::Scenario, 1),
             is_black_box,
             requesters: Vec::new(),
             looked: BTreeMap::new(),
-            asked: BTreeMap::new(),
+            pending: BTreeMap::new(),
             tally: Tally::default(),
             storage,
             ended: 0,
@@ -114,7 +114,7 @@ impl Run {
             next_step: 0,
             looks: 0,
             next_look: BEGIN + LOOK_EVERY,
-            kept: None,
+            last_tables: None,
             violation: None,
         }
     }
@@ -153,7 +153,7 @@ impl Run {
         self.go_through();
         self.advance(ENDS_WITHIN + SECOND);
         if self.violation.is_none() {
-            let checked = judge::check_tables(&self.world, |_| true, !self.is_black_box);
+            let checked = check::check_tables(&self.world, |_| true, !self.is_black_box);
             self.heed(checked);
         }
         if self.violation.is_none() {
@@ -189,7 +189,7 @@ impl Run {
             let id = self.world.any_id();
             let node = self.world.add_adversary(id);
             self.world.adversary_mut().enlist(node, id);
-            let at = self.world.now() + self.draws.range(1, 5 * SECOND);
+            let at = self.world.now() + self.rng.range(1, 5 * SECOND);
             self.world.prompt(at, node);
         }
         match is_grown {
@@ -198,7 +198,7 @@ impl Run {
         }
         let is_ideal = self.chosen.links.loss == 0.0 && self.chosen.network_bits == 0;
         if is_grown && is_ideal && byzantine_nodes == 0 {
-            let joined = judge::check_joined(&self.world, honest - NEWEST..honest);
+            let joined = check::check_joined(&self.world, honest - NEWEST..honest);
             self.heed(joined);
         }
         // Add the probes after the tables are filled, so that no node knows them.
@@ -208,7 +208,7 @@ impl Run {
             let now = self.world.now();
             let probes = &mut self.world.adversary_mut().probes;
             probes.enlist(now, node, id, honest);
-            self.world.prompt(now + self.draws.range(1, SECOND), node);
+            self.world.prompt(now + self.rng.range(1, SECOND), node);
         }
     }
 
@@ -216,7 +216,7 @@ impl Run {
     fn some(&mut self, percent: u32) -> Vec<u32> {
         let mut all: Vec<u32> = self.world.census().entries().iter().map(|e| e.1).collect();
         all.sort_unstable();
-        self.draws.shuffle(&mut all);
+        self.rng.shuffle(&mut all);
         all.truncate(all.len() * percent as usize / 100);
         all
     }
@@ -229,67 +229,67 @@ impl Run {
         );
         self.script
             .log_fault(self.world.now(), chosen.trial.name(), detail);
-        let plain = |dead| judge::expected(&chosen, dead);
+        let plain = |dead| check::expected(&chosen, dead);
         // Without datagram loss, a live node always responds, so it should never be evicted.
-        let answers = chosen.links.loss == 0.0 && !chosen.config.wide_buckets;
+        let is_reliable = chosen.links.loss == 0.0 && !chosen.config.wide_buckets;
         let all = chosen.lookups;
         match &chosen.trial {
             Trial::Dead(percent) => {
                 let dead = self.some(*percent);
                 self.world.kill_many(&dead);
-                self.keep(answers);
-                self.look(REQUESTERS as u32 * 2, None);
-                self.look(all, Some(plain(*percent)));
+                self.keep(is_reliable);
+                self.run_lookups(REQUESTERS as u32 * 2, None);
+                self.run_lookups(all, Some(plain(*percent)));
                 if *percent == 50 {
                     sometimes!(self.marks, MARKS, "looked-up-among-half-dead");
                 }
             }
             Trial::Churn(minutes) => {
                 self.world.begin_churn(minutes * MINUTE);
-                self.keep(answers);
-                let depths = judge::Depths::of(&self.world);
+                self.keep(is_reliable);
+                let depths = check::Depths::of(&self.world);
                 for _ in 0..3 {
                     self.advance(6 * MINUTE);
-                    self.look(all / 2, Some(judge::while_changing(&chosen, 20)));
+                    self.run_lookups(all / 2, Some(check::while_changing(&chosen, 20)));
                 }
                 if chosen.links.loss == 0.0 && self.violation.is_none() {
-                    let refreshed = judge::check_refreshed(&depths, &self.world);
+                    let refreshed = check::check_refreshed(&depths, &self.world);
                     self.heed(refreshed);
                 }
                 self.world.end_churn();
             }
             Trial::MassDeath(percent) => {
-                self.keep(answers);
-                self.look(all / 2, Some(plain(0)));
+                self.keep(is_reliable);
+                self.run_lookups(all / 2, Some(plain(0)));
                 let dead = self.some(*percent);
                 self.world.kill_many(&dead);
-                self.look(all / 2, Some(judge::while_changing(&chosen, *percent)));
+                self.run_lookups(all / 2, Some(check::while_changing(&chosen, *percent)));
                 self.advance(17 * MINUTE);
-                self.look(all, Some(judge::while_changing(&chosen, *percent / 2)));
+                self.run_lookups(all, Some(check::while_changing(&chosen, *percent / 2)));
             }
             Trial::Halves(minutes) => {
-                self.look(all / 3, Some(plain(0)));
-                let key = self.draws.bits();
+                self.run_lookups(all / 3, Some(plain(0)));
+                let key = self.rng.bits();
                 let seed = self.world.seed();
-                let half = |node| Draws::new(seed, Domain::Target, key).nth(u64::from(node));
+                let half = |node| SeededRng::new(seed, Domain::Target, key).nth(u64::from(node));
                 self.world.cut(|node| (half(node) & 1) as u8);
                 self.look_on(all, *minutes * MINUTE);
                 self.world.heal();
                 sometimes!(self.marks, MARKS, "halves-healed");
                 self.advance(32 * MINUTE);
-                self.look(all, Some(judge::while_changing(&chosen, 20)));
+                self.run_lookups(all, Some(check::while_changing(&chosen, 20)));
             }
-            Trial::Alone(minutes) => self.leave_alone(*minutes),
+            Trial::Alone(minutes) => self.isolate(*minutes),
             Trial::Mute(percent) => {
                 let mute = self.some(*percent);
                 mute.iter()
                     .for_each(|node| self.world.set_mute(*node, true));
-                self.look(all, Some(judge::while_changing(&chosen, *percent)));
+                self.run_lookups(all, Some(check::while_changing(&chosen, *percent)));
                 mute.iter()
                     .for_each(|node| self.world.set_mute(*node, false));
                 sometimes!(self.marks, MARKS, "mute-nodes-heard-again");
                 self.advance(17 * MINUTE);
-                self.look(all / 2, Some(judge::while_changing(&chosen, *percent)));
+                self.run_lookups(all / 2, Some(check::while_changing(&chosen, *percent)));
             }
             Trial::Comeback(percent) => {
                 let gone = self.some(*percent);
@@ -302,27 +302,27 @@ impl Run {
                 }
                 sometimes!(self.marks, MARKS, "back-under-another-id");
                 self.advance(4 * MINUTE);
-                self.look(all, Some(judge::while_changing(&chosen, *percent)));
+                self.run_lookups(all, Some(check::while_changing(&chosen, *percent)));
             }
             Trial::ByzantineNodes(percent, lies) => {
-                self.keep(answers);
-                self.look(REQUESTERS as u32 * 2, None);
-                self.look(
+                self.keep(is_reliable);
+                self.run_lookups(REQUESTERS as u32 * 2, None);
+                self.run_lookups(
                     all,
-                    Some(judge::with_byzantine_nodes(&chosen, *percent, lies)),
+                    Some(check::with_byzantine_nodes(&chosen, *percent, lies)),
                 );
                 self.advance(3 * MINUTE);
-                self.look(
+                self.run_lookups(
                     all / 2,
-                    Some(judge::with_byzantine_nodes(&chosen, *percent, lies)),
+                    Some(check::with_byzantine_nodes(&chosen, *percent, lies)),
                 );
             }
             Trial::Stores(befalls) => self.store(befalls),
             Trial::Idle => {
-                self.keep(answers);
+                self.keep(is_reliable);
                 let (began, before) = (self.world.now(), self.world.counts().sent);
                 self.advance(20 * MINUTE);
-                let depths = judge::Depths::of(&self.world);
+                let depths = check::Depths::of(&self.world);
                 self.advance(20 * MINUTE);
                 let seconds = (self.world.now() - began) as f64 / SECOND as f64;
                 let sent = (self.world.counts().sent - before) as f64;
@@ -332,33 +332,36 @@ impl Run {
                     self.fail(Violation::new("idle-traffic", message));
                 }
                 if chosen.links.loss == 0.0 && self.violation.is_none() {
-                    let refreshed = judge::check_refreshed(&depths, &self.world);
+                    let refreshed = check::check_refreshed(&depths, &self.world);
                     self.heed(refreshed);
                 }
-                self.look(all, Some(plain(0)));
+                self.run_lookups(all, Some(plain(0)));
             }
         }
     }
 
     /// Isolates a few nodes for long enough that they consider all their contacts dead.
-    fn leave_alone(&mut self, minutes: u64) {
-        let count = self.draws.range(1, MOST_ALONE + 1) as usize;
-        let mut alone = self.some(50);
-        alone.truncate(count);
-        let parts = alone.clone();
+    fn isolate(&mut self, minutes: u64) {
+        let count = self.rng.range(1, MAX_ISOLATED + 1) as usize;
+        let mut isolated = self.some(50);
+        isolated.truncate(count);
+        let parts = isolated.clone();
         self.world.cut(|node| {
-            let place = parts.iter().position(|other| *other == node);
-            place.map_or(0, |place| place as u8 + 1)
+            let index = parts.iter().position(|other| *other == node);
+            index.map_or(0, |index| index as u8 + 1)
         });
-        let requesters = std::mem::replace(&mut self.requesters, alone.clone());
-        self.look_on(minutes as u32 * ALONE_PACE * count as u32, minutes * MINUTE);
+        let requesters = std::mem::replace(&mut self.requesters, isolated.clone());
+        self.look_on(
+            minutes as u32 * ISOLATED_PACE * count as u32,
+            minutes * MINUTE,
+        );
         self.requesters = requesters;
         let deserted = |world: &World, node: u32| {
             world
                 .node(node)
                 .is_none_or(|core| core.table().is_deserted())
         };
-        let were: Vec<u32> = alone
+        let were: Vec<u32> = isolated
             .into_iter()
             .filter(|node| deserted(&self.world, *node))
             .collect();
@@ -372,21 +375,21 @@ impl Run {
                 self.fail(Violation::new("rejoin", message).at(node));
             }
         }
-        let expected = judge::while_changing(&self.chosen, 20);
-        self.look(self.chosen.lookups / 2, Some(expected));
+        let expected = check::while_changing(&self.chosen, 20);
+        self.run_lookups(self.chosen.lookups / 2, Some(expected));
     }
 
     /// Runs puts and gets before and after a fault affects the nodes that store the data.
     fn store(&mut self, befalls: &Stores) {
         let chosen = self.chosen.clone();
-        let plain = |dead| Some(judge::expected(&chosen, dead));
-        let changing = |percent| Some(judge::while_changing(&chosen, percent));
+        let plain = |dead| Some(check::expected(&chosen, dead));
+        let changing = |percent| Some(check::while_changing(&chosen, percent));
         let all = chosen.lookups;
         match befalls {
             Stores::Dead(percent) => {
                 let dead = self.some(*percent);
                 self.world.kill_many(&dead);
-                self.look(REQUESTERS as u32 * 2, None);
+                self.run_lookups(REQUESTERS as u32 * 2, None);
                 self.storage.is_calm = *percent == 0 && chosen.links.loss == 0.0;
                 self.trade(all, Mix::Write, plain(*percent));
                 self.trade(all, Mix::Read, plain(*percent));
@@ -406,8 +409,8 @@ impl Run {
                     self.advance(14 * MINUTE);
                     self.trade(all / 4, Mix::Read, changing(20));
                 }
-                for place in 0..self.storage.len() {
-                    self.storage.put_again(&mut self.world, place);
+                for index in 0..self.storage.len() {
+                    self.storage.put_again(&mut self.world, index);
                     self.storage.started.clear();
                     self.advance(PACE);
                 }
@@ -417,9 +420,9 @@ impl Run {
             }
             Stores::Halves(minutes) => {
                 self.trade(all / 2, Mix::Write, plain(0));
-                let key = self.draws.bits();
+                let key = self.rng.bits();
                 let seed = self.world.seed();
-                let half = |node| Draws::new(seed, Domain::Target, key).nth(u64::from(node));
+                let half = |node| SeededRng::new(seed, Domain::Target, key).nth(u64::from(node));
                 self.world.cut(|node| (half(node) & 1) as u8);
                 self.storage.histories.is_cut = true;
                 self.trade(all / 2, Mix::Write, None);
@@ -431,8 +434,8 @@ impl Run {
             }
             Stores::ByzantineNodes(percent, lies) => {
                 self.storage.histories.has_byzantine_nodes = true;
-                let expected = || Some(judge::with_byzantine_nodes(&chosen, *percent, lies));
-                self.look(REQUESTERS as u32 * 2, None);
+                let expected = || Some(check::with_byzantine_nodes(&chosen, *percent, lies));
+                self.run_lookups(REQUESTERS as u32 * 2, None);
                 self.trade(all, Mix::Write, expected());
                 self.trade(all, Mix::Read, expected());
             }
@@ -446,9 +449,9 @@ impl Run {
             if self.violation.is_some() {
                 return;
             }
-            let mut draws = Draws::new(self.draws.bits(), Domain::Workload, 0);
+            let mut rng = SeededRng::new(self.rng.bits(), Domain::Workload, 0);
             if self.includes_next_step() {
-                self.storage.act(&mut self.world, &mut draws, mix);
+                self.storage.act(&mut self.world, &mut rng, mix);
             }
             for (node, request) in self.storage.started.drain(..) {
                 self.script.log_call(self.world.now(), node, request);
@@ -465,9 +468,9 @@ impl Run {
         self.script.includes(self.next_step - 1)
     }
 
-    /// If `answers`, starts checking that live contacts are not evicted.
-    fn keep(&mut self, answers: bool) {
-        self.kept = answers.then(|| judge::contacts(&self.world));
+    /// If `is_reliable`, starts checking that live contacts are not evicted.
+    fn keep(&mut self, is_reliable: bool) {
+        self.last_tables = is_reliable.then(|| check::contacts(&self.world));
     }
 
     /// Runs `count` lookups over `time`, requiring only that they finish.
@@ -481,7 +484,7 @@ impl Run {
     }
 
     /// Runs `count` lookups and checks them against `expected`.
-    fn look(&mut self, count: u32, expected: Option<Expected>) -> Tally {
+    fn run_lookups(&mut self, count: u32, expected: Option<Expected>) -> Tally {
         for _ in 0..count {
             self.begin();
             self.advance(PACE);
@@ -498,8 +501,8 @@ impl Run {
     /// Returns the statistics of `lookups` lookups, after warming up the round-trip time estimates.
     pub fn measure(&mut self, lookups: u32) -> Tally {
         self.build();
-        self.look(REQUESTERS as u32 * 2, None);
-        self.look(lookups, None)
+        self.run_lookups(REQUESTERS as u32 * 2, None);
+        self.run_lookups(lookups, None)
     }
 
     fn begin(&mut self) {
@@ -508,13 +511,13 @@ impl Run {
         }
         let mut node = None;
         if self.requesters.len() == REQUESTERS
-            || !self.requesters.is_empty() && self.draws.chance(0.8)
+            || !self.requesters.is_empty() && self.rng.chance(0.8)
         {
-            let place = self.draws.range(0, self.requesters.len() as u64) as usize;
-            let requester = self.requesters[place];
+            let index = self.rng.range(0, self.requesters.len() as u64) as usize;
+            let requester = self.requesters[index];
             match self.world.node(requester) {
                 Some(_) => node = Some(requester),
-                None => drop(self.requesters.swap_remove(place)),
+                None => drop(self.requesters.swap_remove(index)),
             }
         }
         let Some(node) = node.or_else(|| self.world.any()) else {
@@ -523,7 +526,7 @@ impl Run {
         if self.requesters.len() < REQUESTERS && !self.requesters.contains(&node) {
             self.requesters.push(node);
         }
-        let target = match self.draws.chance(0.2) {
+        let target = match self.rng.chance(0.2) {
             true => self.world.any().map_or(Id::MAX, |node| self.world.id(node)),
             false => self.world.any_id(),
         };
@@ -531,7 +534,7 @@ impl Run {
             return;
         }
         let count = 2 * self.chosen.config.k;
-        let truth = self.world.census().closest(target, count, Some(node));
+        let expected = self.world.census().closest(target, count, Some(node));
         let request = Request::FindNode { target };
         self.script
             .log_call(self.world.now(), node, describe(&request));
@@ -540,14 +543,14 @@ impl Run {
         };
         let looked = self.looked.entry(node).or_default();
         *looked += 1;
-        let asked = Asked {
+        let pending = PendingLookup {
             at: self.world.now(),
-            truth,
+            expected,
             known_since: if self.chosen.is_grown { 0 } else { BEGIN },
             is_warm: *looked > WARM_AFTER,
         };
-        self.asked.insert((node, lookup), asked);
-        self.hear();
+        self.pending.insert((node, lookup), pending);
+        self.handle_events();
     }
 
     /// Advances time, stopping at the first violation.
@@ -556,7 +559,7 @@ impl Run {
         while self.world.now() < until && self.violation.is_none() {
             let next = until.min(self.world.now() + SECOND);
             self.world.run_until(next);
-            self.hear();
+            self.handle_events();
             if self.world.now() >= self.next_look {
                 self.next_look += LOOK_EVERY;
                 self.look_at_tables();
@@ -564,15 +567,15 @@ impl Run {
         }
     }
 
-    fn hear(&mut self) {
+    fn handle_events(&mut self) {
         if let Some((at, violation)) = self.world.watch().violation() {
             let violation = violation.clone().when(*at);
             self.fail(violation);
         }
-        for told in self.world.take_told() {
-            let heard = self.storage.hear(&told, &self.world);
-            self.heed(heard);
-            let Event::Finished(end) = told.event else {
+        for ended in self.world.take_events() {
+            let handled = self.storage.handle_event(&ended, &self.world);
+            self.heed(handled);
+            let Event::Finished(end) = ended.event else {
                 continue;
             };
             let (found, queries) = (end.closest.len(), end.steps.len());
@@ -580,28 +583,28 @@ impl Run {
                 "the lookup of {} finds {found} nodes with {queries} queries",
                 end.target
             );
-            self.script.log_call(told.at, told.node, result);
-            let Some(asked) = self.asked.remove(&(told.node, end.lookup)) else {
+            self.script.log_call(ended.at, ended.node, result);
+            let Some(pending) = self.pending.remove(&(ended.node, end.lookup)) else {
                 continue;
             };
             self.ended += 1;
-            let checked = judge::check_end(told.node, &end, &self.world);
-            self.heed(checked.map_err(|violation| violation.when(told.at)));
+            let checked = check::check_end(ended.node, &end, &self.world);
+            self.heed(checked.map_err(|violation| violation.when(ended.at)));
             let missed = self.tally.missed;
-            self.tally.add(&asked, &end, &self.world, self.longest);
+            self.tally.add(&pending, &end, &self.world, self.longest);
             if let Some(painter) = &mut self.painter {
-                painter.ended(told.node, &end, self.tally.missed == missed);
+                painter.ended(ended.node, &end, self.tally.missed == missed);
             }
         }
         let (now, world) = (self.world.now(), &self.world);
         // Drop the lookups of nodes that have died, since they never finish.
-        self.asked.retain(|(node, _), asked| {
-            world.node(*node).is_some() && world.watch().began_at(*node) <= asked.at
+        self.pending.retain(|(node, _), pending| {
+            world.node(*node).is_some() && world.watch().began_at(*node) <= pending.at
         });
-        let late = |asked: &Asked| now - asked.at > ENDS_WITHIN;
-        let late = self.asked.iter().find(|(_, asked)| late(asked));
-        if let Some(((node, _), asked)) = late {
-            let seconds = (now - asked.at) / SECOND;
+        let late = |pending: &PendingLookup| now - pending.at > ENDS_WITHIN;
+        let late = self.pending.iter().find(|(_, pending)| late(pending));
+        if let Some(((node, _), pending)) = late {
+            let seconds = (now - pending.at) / SECOND;
             let message = format!("a lookup has not finished after {seconds} s");
             self.fail(Violation::new("lookup-ends", message).at(*node));
         }
@@ -610,22 +613,22 @@ impl Run {
     fn look_at_tables(&mut self) {
         self.looks += 1;
         if let Some(painter) = &mut self.painter {
-            painter.look(&self.world);
+            painter.sample(&self.world);
         }
         let turn = self.looks % TURNS;
         let checked =
-            judge::check_tables(&self.world, |node| node % TURNS == turn, !self.is_black_box);
+            check::check_tables(&self.world, |node| node % TURNS == turn, !self.is_black_box);
         self.heed(checked);
         if !self.is_black_box {
-            let checked = judge::check_stores(&self.world, |node| node % TURNS == turn);
+            let checked = check::check_stores(&self.world, |node| node % TURNS == turn);
             self.heed(checked);
         }
         if turn == 0
-            && let Some(kept) = &self.kept
+            && let Some(last_tables) = &self.last_tables
         {
-            let checked = judge::check_kept(kept, &self.world);
+            let checked = check::check_retained(last_tables, &self.world);
             self.heed(checked);
-            self.kept = Some(judge::contacts(&self.world));
+            self.last_tables = Some(check::contacts(&self.world));
         }
     }
 
@@ -674,7 +677,7 @@ impl Run {
         hit(items > 0, "item-found");
         hit(peers > 0, "peers-found");
         hit(self.storage.read > 0, "read-after-put");
-        for lie in self.world.adversary().told.keys() {
+        for lie in self.world.adversary().counts.keys() {
             hit(true, &format!("lie-{}", lie.name()));
         }
     }

@@ -7,7 +7,7 @@ use holdfast_kademlia::{
     krpc::{Body, Call, ITEM_REPLY_LIMIT_BYTES, Query},
 };
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
 };
 use std::{
@@ -34,8 +34,8 @@ pub(super) fn node_at(address: SocketAddr) -> Option<u32> {
         SocketAddr::V6(v6) => (u128::from(*v6.ip()) >> 64) as u32,
     };
     let number = number.checked_sub(1)?;
-    let place = usize::from(address.is_ipv6());
-    let is_there = address.ip() == address_of(number, place).ip() && address.port() == PORTS[place];
+    let index = usize::from(address.is_ipv6());
+    let is_there = address.ip() == address_of(number, index).ip() && address.port() == PORTS[index];
     is_there.then_some(number)
 }
 
@@ -64,7 +64,7 @@ pub(super) struct Census {
     sockets: [Datagrams; 2],
     id: Id,
     transaction: u32,
-    pub asked: u64,
+    pub queried: u64,
 }
 
 impl Census {
@@ -85,7 +85,7 @@ impl Census {
             sockets: [v4, v6],
             id: Id::random(&mut host.rng("census")),
             transaction: 0,
-            asked: 0,
+            queried: 0,
         })
     }
 
@@ -106,13 +106,13 @@ impl Census {
                 break;
             }
             self.transaction += 1;
-            self.ask(target, left.keys());
+            self.query(target, left.keys());
             self.listen(&mut left, &mut found).await;
         }
         found
     }
 
-    fn ask<'a>(&mut self, target: Id, whom: impl Iterator<Item = &'a SocketAddr>) {
+    fn query<'a>(&mut self, target: Id, whom: impl Iterator<Item = &'a SocketAddr>) {
         let call = Call::Get {
             target,
             sequence: None,
@@ -126,7 +126,7 @@ impl Census {
         for to in whom {
             // A failed send is treated like a missing response.
             let _ = self.sockets[usize::from(to.is_ipv6())].try_send_to(&bytes, *to);
-            self.asked += 1;
+            self.queried += 1;
         }
     }
 
@@ -178,10 +178,10 @@ pub(super) async fn watch(stage: Stage, host: Host) {
         return;
     };
     let plan = stage.world.plan();
-    let mut draws = Draws::new(plan.seed, Domain::Workload, WATCH);
+    let mut rng = SeededRng::new(plan.seed, Domain::Workload, WATCH);
     let mut known: BTreeMap<(SocketAddr, u32, Id), (i64, Duration)> = BTreeMap::new();
     while stage.world.now() < stage.world.horizon() {
-        host.sleep(Duration::from_nanos(draws.exponential(PAUSE_NS)))
+        host.sleep(Duration::from_nanos(rng.exponential(PAUSE_NS)))
             .await;
         let mutable: Vec<Id> = {
             let ledger = stage.ledger();
@@ -194,7 +194,7 @@ pub(super) async fn watch(stage: Stage, host: Host) {
         if mutable.is_empty() {
             continue;
         }
-        let target = *draws.pick(&mutable);
+        let target = *rng.pick(&mutable);
         let now = stage.world.now();
         for (address, stored) in census.take(target).await {
             let Some((Some(sequence), _)) = stored.item else {

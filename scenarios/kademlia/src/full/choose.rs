@@ -3,7 +3,7 @@
 use holdfast_kademlia::Config;
 use holdfast_peers::{LocalNode, Mutant, Settings};
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
     plan::{FaultPlan, Menu, Recipe},
 };
@@ -61,7 +61,7 @@ pub(super) struct Chosen {
     /// ever.
     pub late_name: Option<Option<Duration>>,
     /// The probability that a file is corrupted while its node is down.
-    pub damage: f64,
+    pub corruption_rate: f64,
     /// The mean interval between a client's requests.
     pub pause: Duration,
     /// The time after the last fault of a second check, for republished and expired records.
@@ -71,10 +71,10 @@ pub(super) struct Chosen {
 /// Returns the fault plan for a seed.
 pub(super) fn plan(seed: u64) -> FaultPlan {
     let mut plan = FaultPlan::draw(seed, &menu());
-    let mut shape = Draws::new(seed, Domain::Scenario, SHAPE);
+    let mut shape = SeededRng::new(seed, Domain::Scenario, SHAPE);
     // The recipes assume sub-second elections; routing tables change over minutes.
-    let most = if plan.nodes > 60 { 4 } else { 30 };
-    let slowness = shape.magnitude(1, most);
+    let max = if plan.nodes > 60 { 4 } else { 30 };
+    let slowness = shape.magnitude(1, max);
     plan.horizon_ns *= slowness;
     for fault in &mut plan.faults {
         fault.at_ns *= slowness;
@@ -101,13 +101,13 @@ fn menu() -> Menu {
 
 /// Generates the remaining parameters.
 pub(super) fn choose(plan: &FaultPlan) -> Chosen {
-    let mut draws = Draws::new(plan.seed, Domain::Scenario, NODES);
-    let has_v6 = draws.chance(0.5);
-    let read_only = if draws.chance(0.5) { 0.1 } else { 0.0 };
-    let well_known = draws.range(1, u64::from(WELL_KNOWN) + 1) as u32;
+    let mut rng = SeededRng::new(plan.seed, Domain::Scenario, NODES);
+    let has_v6 = rng.chance(0.5);
+    let read_only = if rng.chance(0.5) { 0.1 } else { 0.0 };
+    let well_known = rng.range(1, u64::from(WELL_KNOWN) + 1) as u32;
     let kinds = (0..plan.nodes)
         .map(|node| {
-            let (family, asks) = (draws.unit(), draws.chance(read_only));
+            let (family, is_read_only) = (rng.unit(), rng.chance(read_only));
             let families = match family {
                 _ if !has_v6 => [true, false],
                 _ if node < WELL_KNOWN => [true, true],
@@ -117,7 +117,7 @@ pub(super) fn choose(plan: &FaultPlan) -> Chosen {
             };
             Kind {
                 families,
-                is_read_only: asks && node >= WELL_KNOWN,
+                is_read_only: is_read_only && node >= WELL_KNOWN,
             }
         })
         .collect();
@@ -125,15 +125,15 @@ pub(super) fn choose(plan: &FaultPlan) -> Chosen {
     let liveness = plan.liveness_ns.saturating_sub(JUDGEMENT);
     Chosen {
         kinds,
-        save_interval: Duration::from_nanos(draws.magnitude(2 * SECOND, 300 * SECOND)),
-        lookup_timeout: Duration::from_nanos(draws.magnitude(8 * SECOND, 60 * SECOND)),
-        paths: if draws.chance(0.3) { 3 } else { 1 },
+        save_interval: Duration::from_nanos(rng.magnitude(2 * SECOND, 300 * SECOND)),
+        lookup_timeout: Duration::from_nanos(rng.magnitude(8 * SECOND, 60 * SECOND)),
+        paths: if rng.chance(0.3) { 3 } else { 1 },
         well_known,
-        late_name: draws.chance(0.5).then(|| {
-            let at = Duration::from_nanos(draws.range(0, plan.horizon_ns));
-            draws.chance(0.6).then_some(at)
+        late_name: rng.chance(0.5).then(|| {
+            let at = Duration::from_nanos(rng.range(0, plan.horizon_ns));
+            rng.chance(0.6).then_some(at)
         }),
-        damage: if draws.chance(0.5) { 0.3 } else { 0.0 },
+        corruption_rate: if rng.chance(0.5) { 0.3 } else { 0.0 },
         pause: horizon / 50,
         last_look: (liveness > SETTLING.as_nanos() as u64).then(|| Duration::from_nanos(liveness)),
     }

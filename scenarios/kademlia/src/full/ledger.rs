@@ -54,46 +54,46 @@ pub(super) struct Span {
     /// The end of the last attempt, or `None` while it is in flight.
     until: Option<Duration>,
     /// The process that republishes the record for as long as it runs.
-    keeper: Option<Process>,
+    publisher: Option<Process>,
     is_forgotten: bool,
 }
 
 impl Span {
     const OPEN: Span = Span {
         until: None,
-        keeper: None,
+        publisher: None,
         is_forgotten: false,
     };
 
-    fn close(&mut self, now: Duration, keeper: Option<Process>) {
+    fn close(&mut self, now: Duration, publisher: Option<Process>) {
         self.until = self.until.max(Some(now));
-        self.keeper = keeper.or(self.keeper);
+        self.publisher = publisher.or(self.publisher);
     }
 
     /// Records that republishing may have stopped. The order relative to a concurrent request to republish is unknown.
-    fn forget(&mut self, keeper: Process) {
-        if self.keeper == Some(keeper) {
+    fn forget(&mut self, publisher: Process) {
+        if self.publisher == Some(publisher) {
             self.is_forgotten = true;
         }
     }
 
     /// Returns the process that is known to republish the record, if it is still running.
-    pub fn living_keeper(&self, stage: &Stage) -> Option<Process> {
-        let keeper = self.keeper.filter(|_| !self.is_forgotten)?;
-        (stage.start_of(keeper.0) == keeper.1).then_some(keeper)
+    pub fn live_publisher(&self, stage: &Stage) -> Option<Process> {
+        let publisher = self.publisher.filter(|_| !self.is_forgotten)?;
+        (stage.start_of(publisher.0) == publisher.1).then_some(publisher)
     }
 
     /// Whether a node that retains records for `lifetime` may still have this one.
     fn may_live(&self, stage: &Stage, lifetime: Duration) -> bool {
         let (now, horizon) = (stage.world.now(), stage.world.horizon());
-        let is_kept = self
-            .keeper
-            .is_some_and(|keeper| stage.start_of(keeper.0) == keeper.1);
-        let Some(until) = self.until.filter(|_| !is_kept) else {
+        let is_republished = self
+            .publisher
+            .is_some_and(|publisher| stage.start_of(publisher.0) == publisher.1);
+        let Some(until) = self.until.filter(|_| !is_republished) else {
             return true;
         };
         // Datagrams may be delayed until the faults end, and the republisher may have crashed as late as that.
-        let until = if until < horizon || self.keeper.is_some() {
+        let until = if until < horizon || self.publisher.is_some() {
             until.max(horizon)
         } else {
             until
@@ -107,7 +107,7 @@ impl Span {
 pub(super) struct Placed {
     pub sequence: Option<i64>,
     /// The nodes that were asked and their processes, excluding those that restarted during the put.
-    pub asked: Vec<(SocketAddr, Process)>,
+    pub queried: Vec<(SocketAddr, Process)>,
     /// The number of asked nodes that are not in the list.
     pub uncertain: u32,
     /// The number of nodes that acknowledged the put.
@@ -137,14 +137,15 @@ impl Ledger {
         target: Id,
         sequence: Option<i64>,
         now: Duration,
-        keeper: Option<Process>,
+        publisher: Option<Process>,
     ) {
         // Republishing may have been cancelled during the put.
-        let is_forgotten = keeper.is_some_and(|keeper| self.forgotten.contains(&(target, keeper)));
+        let is_forgotten =
+            publisher.is_some_and(|publisher| self.forgotten.contains(&(target, publisher)));
         if let Some(item) = self.items.get_mut(&target) {
             let offers = item.offers.iter_mut();
             for offer in offers.filter(|offer| offer.sequence == sequence) {
-                offer.span.close(now, keeper);
+                offer.span.close(now, publisher);
                 offer.span.is_forgotten |= is_forgotten;
             }
         }
@@ -167,46 +168,46 @@ impl Ledger {
         info_hash: Id,
         addresses: &[SocketAddr],
         now: Duration,
-        keeper: Option<Process>,
+        publisher: Option<Process>,
     ) {
         let is_forgotten =
-            keeper.is_some_and(|keeper| self.forgotten.contains(&(info_hash, keeper)));
+            publisher.is_some_and(|publisher| self.forgotten.contains(&(info_hash, publisher)));
         for address in addresses {
             if let Some(span) = self.announced.get_mut(&(info_hash, *address)) {
-                span.close(now, keeper);
+                span.close(now, publisher);
                 span.is_forgotten |= is_forgotten;
             }
         }
     }
 
     /// Records that a process has stopped republishing an item.
-    pub fn forgotten(&mut self, target: Id, keeper: Process) {
-        self.forgotten.insert((target, keeper));
+    pub fn forgotten(&mut self, target: Id, publisher: Process) {
+        self.forgotten.insert((target, publisher));
         let offers = self
             .items
             .get_mut(&target)
             .into_iter()
             .flat_map(|item| &mut item.offers);
-        offers.for_each(|offer| offer.span.forget(keeper));
+        offers.for_each(|offer| offer.span.forget(publisher));
     }
 
     /// Records that a process has stopped reannouncing itself.
-    pub fn forgotten_peer(&mut self, info_hash: Id, keeper: Process) {
-        self.forgotten.insert((info_hash, keeper));
+    pub fn forgotten_peer(&mut self, info_hash: Id, publisher: Process) {
+        self.forgotten.insert((info_hash, publisher));
         let spans = self
             .announced
             .iter_mut()
             .filter(|((known, _), _)| *known == info_hash);
-        spans.for_each(|(_, span)| span.forget(keeper));
+        spans.for_each(|(_, span)| span.forget(publisher));
     }
 
     /// Returns the announcements that are being repeated, as (torrent, address, process).
-    pub fn kept_peers(&self, stage: &Stage) -> Vec<(Id, SocketAddr, Process)> {
+    pub fn republished_peers(&self, stage: &Stage) -> Vec<(Id, SocketAddr, Process)> {
         let all = self.announced.iter();
-        let kept = |((info_hash, address), span): (&(Id, SocketAddr), &Span)| {
-            Some((*info_hash, *address, span.living_keeper(stage)?))
+        let republished = |((info_hash, address), span): (&(Id, SocketAddr), &Span)| {
+            Some((*info_hash, *address, span.live_publisher(stage)?))
         };
-        all.filter_map(kept).collect()
+        all.filter_map(republished).collect()
     }
 
     /// Returns each announced torrent, and whether all of its announcements must have expired.
@@ -228,9 +229,9 @@ impl Ledger {
         lifetime: Duration,
     ) {
         for peer in &outcome.peers {
-            let fail = |property, what: &str| {
+            let fail = |property, detail: &str| {
                 let message = format!(
-                    "{peer} was returned as a peer of {}, {what}",
+                    "{peer} was returned as a peer of {}, {detail}",
                     outcome.target
                 );
                 stage.world.fail(property, message, Some(handle.node));
@@ -254,8 +255,8 @@ impl Ledger {
         found: &FoundItem,
         lifetime: Duration,
     ) {
-        let fail = |property, what: &str| {
-            let message = format!("{found:?} was found under {target}, {what}");
+        let fail = |property, detail: &str| {
+            let message = format!("{found:?} was found under {target}, {detail}");
             stage.world.fail(property, message, Some(handle.node));
         };
         let sequence = found.version.map(|(sequence, _)| sequence);
@@ -296,8 +297,8 @@ impl Item {
     }
 
     /// Returns the latest version that a running process republishes, and that process.
-    pub fn kept(&self, stage: &Stage) -> Option<(&Offer, Process)> {
+    pub fn republished(&self, stage: &Stage) -> Option<(&Offer, Process)> {
         let mut last = self.offers.iter().rev();
-        last.find_map(|offer| Some((offer, offer.span.living_keeper(stage)?)))
+        last.find_map(|offer| Some((offer, offer.span.live_publisher(stage)?)))
     }
 }

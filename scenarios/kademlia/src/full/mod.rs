@@ -2,16 +2,16 @@
 //! peers and store items while all faults on the menu are injected.
 //!
 //! [`choose`] derives the parameters from the seed, [`stage`] holds the shared state, and [`ledger`] records puts and
-//! acknowledgements. [`people`] has the clients, [`census`] queries each node's store, and [`judge`] runs the final
+//! acknowledgements. [`workload`] has the clients, [`census`] queries each node's store, and [`check`] runs the final
 //! checks.
 
 mod census;
+mod check;
 mod choose;
-mod judge;
 mod ledger;
-mod life;
-mod people;
+mod lifecycle;
 mod stage;
+mod workload;
 
 use choose::Chosen;
 use futures_util::future::LocalBoxFuture;
@@ -54,14 +54,14 @@ pub const MARKS: &[&str] = &[
 ];
 
 /// The number of clients.
-const PEOPLE: u32 = 4;
+const CLIENTS: u32 = 4;
 
 pub(super) static FULL: FullLane = FullLane {
     name: holdfast_kademlia_fast_lane::NAME,
     default_seeds: 60,
     marks: MARKS,
     // Three more: the operator, the census and the checker.
-    clients: PEOPLE + 3,
+    clients: CLIENTS + 3,
     faults: choose::plan,
     events: EventMenu::MACHINES,
     max_clock_error_ns: None,
@@ -92,20 +92,22 @@ async fn simulate(stage: Stage, chosen: Chosen, mutants: Mutants) -> u64 {
         let settings = chosen.settings(node, mutants.core, mutants.driver);
         let (stage, stops) = (stage.clone(), stops.clone());
         world.machine(&name(node), move |host| {
-            life::live(stage.clone(), host, node, settings.clone(), stops.clone())
+            lifecycle::live(stage.clone(), host, node, settings.clone(), stops.clone())
         });
     }
-    let asked: Vec<_> = (0..PEOPLE)
+    let clients: Vec<_> = (0..CLIENTS)
         .map(|number| {
             let stage = stage.clone();
             world.client(&format!("person-{}", number + 1), move |host| {
-                people::ask(stage, host, number)
+                workload::run_client(stage, host, number)
             })
         })
         .collect();
     let operator = {
         let (stage, stops) = (stage.clone(), stops.clone());
-        world.client("operator", move |host| people::operate(stage, host, stops))
+        world.client("operator", move |host| {
+            workload::operate(stage, host, stops)
+        })
     };
     let counted = {
         let stage = stage.clone();
@@ -113,12 +115,12 @@ async fn simulate(stage: Stage, chosen: Chosen, mutants: Mutants) -> u64 {
     };
     corruption::inject_all(&world, &stage).await;
     let mut operations = 0;
-    for person in asked {
-        operations += person.await.unwrap_or(0);
+    for client in clients {
+        operations += client.await.unwrap_or(0);
     }
     operator.await;
     counted.await;
     world.sleep_until(world.horizon() + choose::SETTLING).await;
-    let judge = world.client("judge", move |host| judge::judge(stage, host, stops));
-    operations + judge.await.unwrap_or(0)
+    let checker = world.client("judge", move |host| check::check(stage, host, stops));
+    operations + checker.await.unwrap_or(0)
 }

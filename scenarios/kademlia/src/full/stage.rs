@@ -1,12 +1,12 @@
 //! The shared state of a run: node handles, current and past node ids, disk contents, and fault durations.
 
-use super::{choose::Chosen, ledger::Ledger, life::table_path};
+use super::{choose::Chosen, ledger::Ledger, lifecycle::table_path};
 use holdfast_harness::corruption::LocalFiles;
 use holdfast_host::Host;
 use holdfast_kademlia::{Distance, Id, Saved};
 use holdfast_peers::{DhtError, DhtHandle, Family, Outcome};
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
     plan::FaultKind,
 };
@@ -25,7 +25,7 @@ const SLACK: Duration = Duration::from_secs(3);
 /// The timeout for a status request.
 const AT_ONCE: Duration = Duration::from_secs(2);
 /// Entities of [`Domain::Scenario`].
-const DAMAGE: u64 = 1 << 33;
+const CORRUPTION: u64 = 1 << 33;
 
 /// The shared state of a run. Clones refer to the same state.
 #[derive(Clone)]
@@ -64,7 +64,7 @@ pub(super) enum TableFile {
     /// No file.
     None,
     /// A corrupt file.
-    Damaged,
+    Corrupt,
     /// An intact table.
     Whole(Saved),
 }
@@ -73,7 +73,7 @@ impl fmt::Display for TableFile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             TableFile::None => write!(f, "no file"),
-            TableFile::Damaged => write!(f, "a corrupt file"),
+            TableFile::Corrupt => write!(f, "a corrupt file"),
             TableFile::Whole(saved) => write!(f, "the routing table of {}", saved.id),
         }
     }
@@ -154,9 +154,9 @@ impl Stage {
     }
 
     /// Picks a random node, and returns its handle if it is running.
-    pub(super) fn any_handle(&self, draws: &mut Draws) -> Option<NodeHandle> {
+    pub(super) fn any_handle(&self, rng: &mut SeededRng) -> Option<NodeHandle> {
         let nodes = u64::from(self.world.plan().nodes);
-        self.handle(draws.range(0, nodes) as u32)
+        self.handle(rng.range(0, nodes) as u32)
     }
 
     /// Returns the handles of all running nodes.
@@ -183,17 +183,17 @@ impl Stage {
     /// Reads a node's routing table file.
     pub(super) fn table_file(&self, node: u32) -> TableFile {
         match self.world.disk(node, |disk| disk.contents(&table_path())) {
-            Ok(bytes) => Saved::decode(&bytes).map_or(TableFile::Damaged, TableFile::Whole),
+            Ok(bytes) => Saved::decode(&bytes).map_or(TableFile::Corrupt, TableFile::Whole),
             Err(_) => TableFile::None,
         }
     }
 
     /// In some seeds, corrupts the routing table file while its machine is down.
-    pub(super) fn damage(&self, node: u32, start: u32) {
-        let entity = DAMAGE + (u64::from(node) << 34) + u64::from(start);
-        let mut draws = Draws::new(self.world.plan().seed, Domain::Scenario, entity);
+    pub(super) fn corrupt(&self, node: u32, start: u32) {
+        let entity = CORRUPTION + (u64::from(node) << 34) + u64::from(start);
+        let mut rng = SeededRng::new(self.world.plan().seed, Domain::Scenario, entity);
         let is_over = self.world.now() >= self.world.horizon();
-        if start == 1 || is_over || !draws.chance(self.chosen.damage) {
+        if start == 1 || is_over || !rng.chance(self.chosen.corruption_rate) {
             return;
         }
         let path = table_path();
@@ -205,8 +205,8 @@ impl Stage {
                 .iter()
                 .find(|(path, _)| path.trim_start_matches('/') == name);
             let length = file.map_or(0, |(_, length)| *length);
-            let mask = draws.range(1, 256) as u8;
-            length > 0 && disk.rot(&path, draws.range(0, length), mask).is_ok()
+            let mask = rng.range(1, 256) as u8;
+            length > 0 && disk.rot(&path, rng.range(0, length), mask).is_ok()
         });
         if is_rotten {
             self.note_changed(node, &path);
@@ -263,8 +263,8 @@ impl Stage {
             let now = self.world.now();
             let is_pause = |kind: &FaultKind| matches!(kind, FaultKind::Pause { .. });
             if now - began > timeout + self.overlap(began, now, is_pause) {
-                let took = (now - began).as_secs_f64();
-                let message = format!("a command has not finished after {took:.1} s");
+                let elapsed = (now - began).as_secs_f64();
+                let message = format!("a command has not finished after {elapsed:.1} s");
                 self.world.fail("command-ends", message, Some(handle.node));
                 return None;
             }
@@ -292,7 +292,7 @@ impl Stage {
         question: impl Future<Output = Result<T, DhtError>>,
     ) -> Option<T> {
         match host.timeout(AT_ONCE, question).await {
-            Ok(Ok(answer)) => Some(answer),
+            Ok(Ok(value)) => Some(value),
             Ok(Err(error)) => {
                 self.check_error(handle, error);
                 None
@@ -351,7 +351,12 @@ impl Stage {
     }
 
     /// Returns the responding nodes of an address family other than `without`, closest to the target first.
-    pub(super) fn truth(&self, family: Family, target: Id, without: u32) -> Vec<NodeHandle> {
+    pub(super) fn closest_nodes(
+        &self,
+        family: Family,
+        target: Id,
+        without: u32,
+    ) -> Vec<NodeHandle> {
         let mut handles = self.handles();
         handles.retain(|handle| {
             let kind = self.chosen.kinds[handle.node as usize];

@@ -18,7 +18,7 @@ use holdfast_sim::{
         kv::{self, Change, Watch},
         panics::without_panic,
     },
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     fast::{self, ClientOptions, Cluster, Setup, Workload},
     plan::{FaultPlan, SwarmOption},
 };
@@ -64,7 +64,7 @@ pub fn run(plan: FaultPlan, run: &Options, record: &mut SeedRecord) -> Ended {
         return run_with(plan, run, record, chosen, workload, |_| Ok(()));
     }
     let workload = KvWorkload::new(plan.seed, &chosen, mean_pause);
-    run_with(plan, run, record, chosen, workload, judge)
+    run_with(plan, run, record, chosen, workload, check)
 }
 
 fn run_with<W: Workload<Machine = Kv>>(
@@ -73,7 +73,7 @@ fn run_with<W: Workload<Machine = Kv>>(
     record: &mut SeedRecord,
     chosen: Chosen,
     workload: W,
-    judge: fn(&Cluster<W>) -> Result<(), Violation>,
+    check: fn(&Cluster<W>) -> Result<(), Violation>,
 ) -> Ended {
     let seed = plan.seed;
     let setup = Setup {
@@ -102,7 +102,7 @@ fn run_with<W: Workload<Machine = Kv>>(
         if cluster.violation().is_some() {
             return Ok(());
         }
-        judge(&cluster)?;
+        check(&cluster)?;
         sessions::check(seed)?;
         // The specification's core has no planted bug, so it would only slow down the search for one.
         if run.mutant.is_none() && run.kv_mutant.is_none() {
@@ -132,7 +132,7 @@ fn run_with<W: Workload<Machine = Kv>>(
 }
 
 /// Checks the properties of a completed run.
-fn judge(cluster: &Cluster<KvWorkload>) -> Result<(), Violation> {
+fn check(cluster: &Cluster<KvWorkload>) -> Result<(), Violation> {
     let (history, workload) = (history(cluster), cluster.workload());
     kv::witness(&history, &workload.changes)?;
     kv::linearizable(&history)?;
@@ -148,7 +148,7 @@ fn history(cluster: &Cluster<KvWorkload>) -> Vec<kv::Operation> {
             return None;
         };
         let returned = match &operation.returned {
-            Some((at, KvAnswer::Kv(answer))) => Some((*at, answer.clone())),
+            Some((at, KvResponse::Kv(response))) => Some((*at, response.clone())),
             Some((_, other)) => panic!("unexpected response to {call:?}: {other:?}"),
             None => None,
         };
@@ -181,9 +181,9 @@ enum KvCall {
 
 /// The response to a client request.
 #[derive(Clone, Debug, Hash)]
-enum KvAnswer {
+enum KvResponse {
     /// The result of an operation in the history.
-    Kv(kv::Answer),
+    Kv(kv::Response),
     /// The result of polling a watch.
     Watched {
         /// The changes, in order.
@@ -210,15 +210,15 @@ impl fmt::Display for KvCall {
     }
 }
 
-impl fmt::Display for KvAnswer {
+impl fmt::Display for KvResponse {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            KvAnswer::Kv(answer) => write!(f, "{answer}"),
-            KvAnswer::Watched { changes, next } => {
+            KvResponse::Kv(response) => write!(f, "{response}"),
+            KvResponse::Watched { changes, next } => {
                 write!(f, "{} changes, resume from rev {next}", changes.len())
             }
-            KvAnswer::Gone { oldest } => write!(f, "already compacted, oldest is rev {oldest}"),
-            KvAnswer::Compacted => write!(f, "compacted"),
+            KvResponse::Gone { oldest } => write!(f, "already compacted, oldest is rev {oldest}"),
+            KvResponse::Compacted => write!(f, "compacted"),
         }
     }
 }
@@ -250,12 +250,12 @@ struct KvWorkload {
 impl KvWorkload {
     fn new(seed: u64, chosen: &Chosen, mean_pause: u64) -> Self {
         let actor = |client: u32| {
-            let mut draws = Draws::new(seed, Domain::Workload, u64::from(client) + (1 << 32));
+            let mut rng = SeededRng::new(seed, Domain::Workload, u64::from(client) + (1 << 32));
             Actor {
                 generator: Generator::new(seed, client, chosen.keys)
                     .with_lengths(chosen.lengths)
                     .with_transactions(chosen.transactions),
-                has_session: draws.chance(chosen.sessions),
+                has_session: rng.chance(chosen.sessions),
                 revision: 1,
                 watches: vec![watch_from(1)],
             }
@@ -312,7 +312,7 @@ pub fn watch_from(from: u64) -> Watch {
 impl Workload for KvWorkload {
     type Machine = Kv;
     type Call = KvCall;
-    type Answer = KvAnswer;
+    type Answer = KvResponse;
 
     fn call(&mut self, client: u32) -> KvCall {
         let actor = &mut self.actors[client as usize];
@@ -320,7 +320,7 @@ impl Workload for KvWorkload {
             .watches
             .last()
             .expect("the first begins with the client");
-        match actor.generator.draws().range(0, 1_000) {
+        match actor.generator.rng().range(0, 1_000) {
             0..100 => KvCall::Watch {
                 from: watch.complete_before,
             },
@@ -332,8 +332,8 @@ impl Workload for KvWorkload {
     }
 
     fn healed(&mut self) {
-        let told = self.actors.iter().map(|actor| actor.revision);
-        self.acknowledged = told.max().unwrap_or(0);
+        let revisions = self.actors.iter().map(|actor| actor.revision);
+        self.acknowledged = revisions.max().unwrap_or(0);
     }
 
     fn closing(&mut self, client: u32) -> Option<KvCall> {
@@ -392,14 +392,14 @@ impl Workload for KvWorkload {
         self.collected = next;
     }
 
-    fn read(&self, machine: &Kv, call: &KvCall) -> KvAnswer {
+    fn read(&self, machine: &Kv, call: &KvCall) -> KvResponse {
         match call {
-            KvCall::Kv(call) => KvAnswer::Kv(workload::read(machine, call)),
+            KvCall::Kv(call) => KvResponse::Kv(workload::read(machine, call)),
             KvCall::Watch { from } => match changes_since(machine, *from, self.limit()) {
-                Ok((changes, next)) => KvAnswer::Watched { changes, next },
+                Ok((changes, next)) => KvResponse::Watched { changes, next },
                 Err(KvError::Compacted {
                     compact_revision, ..
-                }) => KvAnswer::Gone {
+                }) => KvResponse::Gone {
                     oldest: compact_revision,
                 },
                 Err(other) => {
@@ -410,10 +410,12 @@ impl Workload for KvWorkload {
         }
     }
 
-    fn answer(&self, call: &KvCall, outcome: &fast::Outcome) -> Option<KvAnswer> {
+    fn answer(&self, call: &KvCall, outcome: &fast::Outcome) -> Option<KvResponse> {
         let outcome = workload::outcome(outcome)?;
         match (call, outcome) {
-            (KvCall::Kv(call), outcome) => workload::answer(call, &outcome).map(KvAnswer::Kv),
+            (KvCall::Kv(call), outcome) => {
+                workload::to_response(call, &outcome).map(KvResponse::Kv)
+            }
             (
                 KvCall::Compact { .. },
                 KvOutcome::Compact { .. }
@@ -421,27 +423,27 @@ impl Workload for KvWorkload {
                     error: KvError::Compacted { .. },
                     ..
                 },
-            ) => Some(KvAnswer::Compacted),
+            ) => Some(KvResponse::Compacted),
             _ => None,
         }
     }
 
-    fn learn(&mut self, client: u32, call: &KvCall, answer: &KvAnswer) {
+    fn learn(&mut self, client: u32, call: &KvCall, response: &KvResponse) {
         let actor = &mut self.actors[client as usize];
-        match (call, answer) {
-            (KvCall::Kv(call), KvAnswer::Kv(answer)) => {
-                actor.revision = actor.revision.max(answer.revision);
-                actor.generator.learn(call, answer);
+        match (call, response) {
+            (KvCall::Kv(call), KvResponse::Kv(response)) => {
+                actor.revision = actor.revision.max(response.revision);
+                actor.generator.learn(call, response);
             }
-            (KvCall::Watch { .. }, KvAnswer::Watched { changes, next }) => {
+            (KvCall::Watch { .. }, KvResponse::Watched { changes, next }) => {
                 let watch = actor.watches.last_mut().expect("a watch is under way");
                 watch.seen.extend(changes);
                 watch.complete_before = *next;
             }
-            (KvCall::Watch { .. }, KvAnswer::Gone { oldest }) => {
+            (KvCall::Watch { .. }, KvResponse::Gone { oldest }) => {
                 actor.watches.push(watch_from(*oldest));
             }
-            (KvCall::Compact { .. }, KvAnswer::Compacted) => {}
+            (KvCall::Compact { .. }, KvResponse::Compacted) => {}
             other => unreachable!("response type does not match the request: {other:?}"),
         }
     }

@@ -3,6 +3,7 @@
 //! The fast lane's loop is generic, so it is instantiated here. This crate is small enough to compile as one unit,
 //! which lets the compiler inline that loop, and its build does not wait for the node crate.
 
+mod compat;
 pub mod fast;
 mod raft;
 mod requests;

@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 use holdfast_replica::{
-    MAX_KEPT_OUTCOME, MAX_SESSION_BYTES, MAX_SESSIONS, Session, Sessions, Verdict,
+    MAX_CACHED_OUTCOME, MAX_SESSION_BYTES, MAX_SESSIONS, Session, Sessions, Verdict,
 };
 use holdfast_sim::{
     check::Violation,
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
 };
 use std::collections::BTreeMap;
 
@@ -26,12 +26,12 @@ struct Client {
 }
 
 impl Client {
-    fn kept_bytes(&self) -> Option<usize> {
-        Some(self.outcome_bytes).filter(|bytes| *bytes <= MAX_KEPT_OUTCOME)
+    fn retained_bytes(&self) -> Option<usize> {
+        Some(self.outcome_bytes).filter(|bytes| *bytes <= MAX_CACHED_OUTCOME)
     }
 
     fn size(&self) -> u64 {
-        OVERHEAD + self.kept_bytes().unwrap_or(0) as u64
+        OVERHEAD + self.retained_bytes().unwrap_or(0) as u64
     }
 }
 
@@ -60,11 +60,11 @@ impl Model {
     }
 
     /// Draws the first command of a new session, which starts near the last eviction once there is one.
-    fn open(&self, index: u64, draws: &mut Draws) -> (Session, Verdict) {
+    fn open(&self, index: u64, rng: &mut SeededRng) -> (Session, Verdict) {
         let horizon = self.evicted.last().map_or(0, |client| client.index);
         let start = match horizon {
-            0 => *draws.pick(&[0, index - 1]),
-            _ => *draws.pick(&[index - 1, index, horizon, horizon - 1]),
+            0 => *rng.pick(&[0, index - 1]),
+            _ => *rng.pick(&[index - 1, index, horizon, horizon - 1]),
         };
         let session = Session {
             client: (u128::from(start) << 64) | u128::from(index),
@@ -81,13 +81,17 @@ impl Model {
 /// In some seeds, fills a table to one of its limits. It must evict the least recently used sessions, and never accept a
 /// command of an evicted one.
 pub(crate) fn check(seed: u64) -> Result<(), Violation> {
-    let mut draws = Draws::new(seed, Domain::Workload, ENTITY);
-    let outcome_sizes: &[usize] = match draws.range(0, 64) {
+    let mut rng = SeededRng::new(seed, Domain::Workload, ENTITY);
+    let outcome_sizes: &[usize] = match rng.range(0, 64) {
         0 => &[0, 8],
-        1..6 => &[MAX_KEPT_OUTCOME - 1, MAX_KEPT_OUTCOME, MAX_KEPT_OUTCOME + 1],
+        1..6 => &[
+            MAX_CACHED_OUTCOME - 1,
+            MAX_CACHED_OUTCOME,
+            MAX_CACHED_OUTCOME + 1,
+        ],
         _ => return Ok(()),
     };
-    let zeros = Bytes::from(vec![0; MAX_KEPT_OUTCOME + 1]);
+    let zeros = Bytes::from(vec![0; MAX_CACHED_OUTCOME + 1]);
     let (mut table, mut model) = (Sessions::default(), Model::default());
 
     let (mut index, mut remaining) = (0, COMMANDS_WHEN_FULL);
@@ -95,13 +99,13 @@ pub(crate) fn check(seed: u64) -> Result<(), Violation> {
         index += 1;
         remaining -= u32::from(!model.evicted.is_empty());
         // The oldest sessions are the most likely to be used again, because they are the next to be evicted.
-        let skipped = draws.magnitude(1, 16) as usize - 1;
+        let skipped = rng.magnitude(1, 16) as usize - 1;
         let live = model.live.values().nth(skipped).copied();
         let evicted = model.evicted.iter().rev().nth(skipped).copied();
         let mut previous = None;
-        let (session, expected) = match (draws.range(0, 8), live, evicted) {
+        let (session, expected) = match (rng.range(0, 8), live, evicted) {
             (0, Some(client), _) => {
-                let outcome = client.kept_bytes().map(|bytes| zeros.slice(..bytes));
+                let outcome = client.retained_bytes().map(|bytes| zeros.slice(..bytes));
                 let verdict = outcome.map_or(Verdict::OutcomeNotKept, Verdict::Duplicate);
                 (client.session, verdict)
             }
@@ -112,13 +116,13 @@ pub(crate) fn check(seed: u64) -> Result<(), Violation> {
             }
             // Repeating its first command would apply that twice.
             (2, _, Some(mut client)) => {
-                client.session.sequence = draws.range(1, client.session.sequence + 2);
+                client.session.sequence = rng.range(1, client.session.sequence + 2);
                 (client.session, Verdict::Unknown)
             }
-            _ => model.open(index, &mut draws),
+            _ => model.open(index, &mut rng),
         };
 
-        let actual = table.judge(session, b"command", index);
+        let actual = table.check(session, b"command", index);
         if actual != expected || table.len() != model.live.len() {
             let (expected, actual) = (format!("{expected:?}"), format!("{actual:?}"));
             let message = format!(
@@ -130,7 +134,7 @@ pub(crate) fn check(seed: u64) -> Result<(), Violation> {
             return Err(Violation::new("session-eviction", message));
         }
         if expected == Verdict::New {
-            let outcome_bytes = *draws.pick(outcome_sizes);
+            let outcome_bytes = *rng.pick(outcome_sizes);
             table.record(session, b"command", index, &zeros.slice(..outcome_bytes));
             let client = Client {
                 session,

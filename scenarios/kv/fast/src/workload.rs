@@ -1,6 +1,7 @@
 //! The workload of `raft-kv`: puts, gets, compare-and-sets, deletes and range reads over a few keys, so that operations
 //! conflict. Also converts between these calls and the store's commands.
 
+pub use crate::compat::workload_aliases::*;
 pub use holdfast_worker::settings::Lengths;
 
 use bytes::Bytes;
@@ -10,8 +11,8 @@ use holdfast_kv_core::{
 };
 use holdfast_replica::Outcome;
 use holdfast_sim::{
-    check::kv::{Answer, Body, Call, Change, Found, Key, Value},
-    draw::{Domain, Draws},
+    check::kv::{Body, Call, Change, Found, Key, Response, Value},
+    draw::{Domain, SeededRng},
 };
 use std::collections::BTreeMap;
 
@@ -25,8 +26,8 @@ const LENGTH_UNIT: Value = 1_000_000_000;
 const LONGEST_VALUES: f64 = 1.0 / 16.0;
 /// Chunked I/O uses power-of-two chunk sizes, so lengths just below a power of two, within the overhead of headers and
 /// padding, are boundary cases.
-const SMALLEST_PIECE: u64 = 512;
-const AROUND_A_PIECE: u64 = 640;
+const MIN_CHUNK: u64 = 512;
+const CHUNK_MARGIN: u64 = 640;
 /// The offset added to a client's number to get the entity of [`Domain::Workload`] that generates its value lengths.
 const LENGTHS: u64 = 1 << 35;
 /// The corresponding offset for the entity that generates transactions.
@@ -66,10 +67,10 @@ pub fn value_number(bytes: &[u8]) -> Option<Value> {
     let value = read_digits(digits)?;
     let is_whole = bytes.len() == value_length(value);
     // This loop has no early exit, so that it can be vectorized.
-    let wrong = rest
+    let mismatch = rest
         .iter()
-        .fold(0, |wrong, byte| wrong | (byte ^ filling(value)));
-    (is_whole && wrong == 0).then_some(value)
+        .fold(0, |mismatch, byte| mismatch | (byte ^ filling(value)));
+    (is_whole && mismatch == 0).then_some(value)
 }
 
 fn value_length(value: Value) -> usize {
@@ -103,12 +104,12 @@ pub struct Generator {
     keys: u32,
     written: u64,
     seen: BTreeMap<Key, u64>,
-    draws: Draws,
+    rng: SeededRng,
     /// The random source for value lengths.
-    tape: Draws,
+    tape: SeededRng,
     lengths: Lengths,
     /// The random source that decides which puts are multi-key transactions.
-    transactions: Draws,
+    transactions: SeededRng,
     has_transactions: bool,
 }
 
@@ -120,10 +121,10 @@ impl Generator {
             keys,
             written: 0,
             seen: BTreeMap::new(),
-            draws: Draws::new(seed, Domain::Workload, u64::from(client)),
-            tape: Draws::new(seed, Domain::Workload, u64::from(client) + LENGTHS),
+            rng: SeededRng::new(seed, Domain::Workload, u64::from(client)),
+            tape: SeededRng::new(seed, Domain::Workload, u64::from(client) + LENGTHS),
             lengths: Lengths::SHORT,
-            transactions: Draws::new(seed, Domain::Workload, u64::from(client) + TRANSACTIONS),
+            transactions: SeededRng::new(seed, Domain::Workload, u64::from(client) + TRANSACTIONS),
             has_transactions: false,
         }
     }
@@ -147,8 +148,8 @@ impl Generator {
 
     /// Returns the next call.
     pub fn call(&mut self) -> Call {
-        let key = self.draws.range(0, u64::from(self.keys)) as Key;
-        match self.draws.range(0, 100) {
+        let key = self.rng.range(0, u64::from(self.keys)) as Key;
+        match self.rng.range(0, 100) {
             0..35 => self.put(key),
             35..65 => Call::Get { key },
             65..85 => Call::CompareAndSet {
@@ -158,7 +159,7 @@ impl Generator {
             },
             85..90 => Call::Delete { key },
             _ => {
-                let to = key + 1 + self.draws.range(0, u64::from(self.keys)) as Key;
+                let to = key + 1 + self.rng.range(0, u64::from(self.keys)) as Key;
                 Call::Range { from: key, to }
             }
         }
@@ -200,27 +201,27 @@ impl Generator {
             false => lengths.most,
         };
         let length = self.tape.magnitude(VALUE_DIGITS as u64 + 1, longest);
-        if length <= SMALLEST_PIECE || self.tape.chance(0.5) {
+        if length <= MIN_CHUNK || self.tape.chance(0.5) {
             return length;
         }
-        let piece = 1 << length.ilog2();
-        piece - self.tape.range(0, AROUND_A_PIECE.min(piece / 2))
+        let chunk = 1 << length.ilog2();
+        chunk - self.tape.range(0, CHUNK_MARGIN.min(chunk / 2))
     }
 
     /// Returns a random delay before the next call in nanoseconds, `mean` on average.
     pub fn pause(&mut self, mean: u64) -> u64 {
-        self.draws.exponential(mean)
+        self.rng.exponential(mean)
     }
 
     /// Updates the expected revisions from a response.
-    pub fn learn(&mut self, call: &Call, answer: &Answer) {
-        match (call, &answer.body) {
+    pub fn learn(&mut self, call: &Call, response: &Response) {
+        match (call, &response.body) {
             (Call::Put { key, .. }, Body::Put)
             | (Call::CompareAndSet { key, .. }, Body::CompareAndSet(true)) => {
-                self.seen.insert(*key, answer.revision);
+                self.seen.insert(*key, response.revision);
             }
             (Call::PutMany { .. }, Body::Put) => {
-                let puts = call.puts().map(|(key, _)| (key, answer.revision));
+                let puts = call.puts().map(|(key, _)| (key, response.revision));
                 self.seen.extend(puts);
             }
             (Call::Delete { key }, Body::Deleted(_)) => {
@@ -239,8 +240,8 @@ impl Generator {
     }
 
     /// Returns the random source, for choices other than calls.
-    pub fn draws(&mut self) -> &mut Draws {
-        &mut self.draws
+    pub fn rng(&mut self) -> &mut SeededRng {
+        &mut self.rng
     }
 }
 
@@ -293,7 +294,7 @@ pub fn command(call: &Call) -> Option<KvCommand> {
 }
 
 /// Serves a read.
-pub fn read(machine: &Kv, call: &Call) -> Answer {
+pub fn read(machine: &Kv, call: &Call) -> Response {
     let range = match call {
         Call::Get { key } => KeyRange::key(key_bytes(*key)),
         Call::Range { from, to } => KeyRange::between(key_bytes(*from), key_bytes(*to)),
@@ -301,7 +302,7 @@ pub fn read(machine: &Kv, call: &Call) -> Answer {
     };
     let result = machine.range(&range, None, RangeLimits::NONE);
     let pairs = result.expect("the present is readable").pairs;
-    Answer {
+    Response {
         revision: machine.revision(),
         body: Body::Read(pairs.iter().map(found).collect()),
     }
@@ -320,7 +321,7 @@ pub fn outcome(outcome: &Outcome) -> Option<KvOutcome> {
 }
 
 /// Converts an outcome into the response to `call`. Returns `None` if the outcome does not match the call.
-pub fn answer(call: &Call, outcome: &KvOutcome) -> Option<Answer> {
+pub fn to_response(call: &Call, outcome: &KvOutcome) -> Option<Response> {
     let body = match (call, outcome) {
         (Call::Put { .. }, KvOutcome::Put { .. }) => Body::Put,
         (
@@ -342,7 +343,7 @@ pub fn answer(call: &Call, outcome: &KvOutcome) -> Option<Answer> {
         },
         _ => return None,
     };
-    Some(Answer {
+    Some(Response {
         revision: outcome.revision(),
         body,
     })
@@ -394,8 +395,8 @@ mod tests {
             long(VALUE_DIGITS)
         );
         assert!(long(128 << 10) > 0 && long(1 << 20) == 0);
-        let mut damaged = value_bytes(700 * LENGTH_UNIT + 1).to_vec();
-        damaged[699] ^= 1;
-        assert_eq!(value_number(&damaged), None);
+        let mut corrupted = value_bytes(700 * LENGTH_UNIT + 1).to_vec();
+        corrupted[699] ^= 1;
+        assert_eq!(value_number(&corrupted), None);
     }
 }

@@ -3,12 +3,12 @@
 //! In some of these runs, the cluster was bootstrapped again in between. The directory then belongs to another cluster
 //! with the same name and members, and has the longer log. In the rest, the member had lost its disk and was rebuilt.
 
-use super::alone::{KEY, LOOKS, Scene};
+use super::force_new_cluster::{KEY, LOOKS, Scene};
 use holdfast_client::{
     Condition, Retry,
     wire::{Consistency, Value},
 };
-use holdfast_sim::draw::{Domain, Draws};
+use holdfast_sim::draw::{Domain, SeededRng};
 
 /// The fraction of runs with this phase, among those with no other final phase.
 const SHARE: f64 = 0.25;
@@ -25,10 +25,10 @@ pub(super) struct Return {
 /// Decides randomly whether a member gets an old data directory in this run, and which member.
 pub(super) fn choose(scene: &Scene<'_>) -> Option<Return> {
     let plan = scene.stage.world.plan();
-    let mut draws = Draws::new(plan.seed, Domain::Workload, ENTITY);
-    let is_so = draws.chance(SHARE) && plan.nodes > 2;
-    let member = is_so.then(|| draws.range(0, u64::from(plan.nodes)) as u32);
-    let is_foreign = plan.nodes != 3 || draws.chance(0.5);
+    let mut rng = SeededRng::new(plan.seed, Domain::Workload, ENTITY);
+    let is_so = rng.chance(SHARE) && plan.nodes > 2;
+    let member = is_so.then(|| rng.range(0, u64::from(plan.nodes)) as u32);
+    let is_foreign = plan.nodes != 3 || rng.chance(0.5);
     member.map(|member| Return { member, is_foreign })
 }
 
@@ -102,13 +102,13 @@ async fn begin_anew(scene: &Scene<'_>, member: u32) {
     world.kill(member);
     world.disk(member, |disk| *disk = old);
     world.restart(member);
-    for look in 0..LOOKS {
-        if look == LOOKS / 2 {
+    for attempt in 0..LOOKS {
+        if attempt == LOOKS / 2 {
             // Restart all nodes, so that there is no leader when they reconnect.
             (0..scene.endpoints.len() as u32).for_each(|node| world.kill(node));
             (0..scene.endpoints.len() as u32).for_each(|node| world.restart(node));
         }
-        let value = format!("value {look}");
+        let value = format!("value {attempt}");
         if let Err(error) = cluster.put(KEY, value.clone(), Condition::None).await {
             let message =
                 format!("a data directory from another cluster stopped this cluster: {error}");

@@ -4,14 +4,14 @@
 //! addresses received from the cluster. In the rest, the member has also lost its disk, and must not bootstrap a second
 //! cluster alongside the healthy one.
 
-use super::alone::{KEY, LOOKS, Scene};
+use super::force_new_cluster::{KEY, LOOKS, Scene};
 use holdfast_client::{
     Condition, Retry,
     wire::{Consistency, cluster::MemberRequest},
 };
 use holdfast_harness::cluster::PEER_PORT;
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
 };
 use std::{net::SocketAddr, time::Duration};
@@ -28,18 +28,18 @@ pub(super) struct OldList {
     member: u32,
     has_lost_disk: bool,
     /// Whether only one other member is running.
-    is_alone: bool,
+    has_single_peer: bool,
 }
 
 /// Decides randomly whether a member has an outdated list in this run, and which member.
 pub(super) fn choose(scene: &Scene<'_>) -> Option<OldList> {
     let plan = scene.stage.world.plan();
-    let mut draws = Draws::new(plan.seed, Domain::Workload, ENTITY);
-    let is_so = draws.chance(SHARE) && plan.nodes > 2;
+    let mut rng = SeededRng::new(plan.seed, Domain::Workload, ENTITY);
+    let is_so = rng.chance(SHARE) && plan.nodes > 2;
     is_so.then(|| OldList {
-        member: draws.range(0, u64::from(plan.nodes)) as u32,
-        has_lost_disk: draws.chance(0.5),
-        is_alone: draws.chance(0.5),
+        member: rng.range(0, u64::from(plan.nodes)) as u32,
+        has_lost_disk: rng.chance(0.5),
+        has_single_peer: rng.chance(0.5),
     })
 }
 
@@ -47,13 +47,13 @@ pub(super) fn choose(scene: &Scene<'_>) -> Option<OldList> {
 pub(super) async fn go_on(scene: &Scene<'_>, old: OldList) {
     scene.stage.look_away();
     match old.has_lost_disk {
-        true => begin_beside(scene, old.member, old.is_alone).await,
+        true => begin_beside(scene, old.member, old.has_single_peer).await,
         false => find_others(scene, old.member).await,
     }
 }
 
 /// Starts the member with an empty disk and no member list, while all or only one of the others are running.
-async fn begin_beside(scene: &Scene<'_>, member: u32, is_alone: bool) {
+async fn begin_beside(scene: &Scene<'_>, member: u32, has_single_peer: bool) {
     let (world, host) = (&scene.stage.world, scene.host);
     let nodes = 0..scene.endpoints.len() as u32;
     let others: Vec<u32> = nodes.filter(|node| *node != member).collect();
@@ -65,22 +65,22 @@ async fn begin_beside(scene: &Scene<'_>, member: u32, is_alone: bool) {
             others[0],
         );
     }
-    scene.stage.tell_members(member, Some(Vec::new()));
-    if is_alone {
+    scene.stage.set_members(member, Some(Vec::new()));
+    if has_single_peer {
         // This leaves no leader that could contact the member.
         others[1..].iter().for_each(|node| world.kill(*node));
     }
     scene.start_empty(member);
-    let beside = scene.client(&[member], Retry::Never);
+    let client = scene.client(&[member], Retry::Never);
     for _ in 0..LOOKS {
-        if beside.put(KEY, "beside", Condition::None).await.is_ok() {
+        if client.put(KEY, "beside", Condition::None).await.is_ok() {
             let message = "a member that lost its disk accepted a write outside its cluster";
             return scene.fail("linearizability", message.into(), member);
         }
         host.sleep(scene.election_timeout / 2).await;
     }
-    scene.stage.tell_members(member, None);
-    if is_alone {
+    scene.stage.set_members(member, None);
+    if has_single_peer {
         others[1..].iter().for_each(|node| world.restart(*node));
     }
     // Its error advised restarting with the member list; no data has to be removed.
@@ -140,7 +140,7 @@ async fn find_others(scene: &Scene<'_>, member: u32) {
             member,
         );
     }
-    scene.stage.tell_members(member, Some(vec![member]));
+    scene.stage.set_members(member, Some(vec![member]));
     world.restart(member);
     let returned = scene.client(&[member], Retry::For(TIMEOUT));
     if let Err(error) = returned.get(KEY, None, Consistency::Linearizable).await {

@@ -1,16 +1,16 @@
 //! `raft-kv` in the full lane: complete nodes and HTTP clients.
 //!
-//! [`stage`] observes every node, [`people`] has the clients, watchers and compactor, and [`judge`] runs the final
-//! checks. Some runs add a final phase: single-node recovery ([`alone`]), an old data directory ([`foreign`]), or an
+//! [`stage`] observes every node, [`workload`] has the clients, watchers and compactor, and [`check`] runs the final
+//! checks. Some runs add a final phase: single-node recovery ([`force_new_cluster`]), an old data directory ([`foreign`]), or an
 //! outdated member list ([`lists`]).
 
-mod alone;
+mod check;
+mod force_new_cluster;
 mod foreign;
-mod judge;
 mod lists;
-mod people;
 mod rejoin;
 mod stage;
+mod workload;
 
 use super::{
     RaftKv,
@@ -32,12 +32,12 @@ use holdfast_sim::{
         Violation,
         kv::{self, Change, Operation},
     },
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
 };
-use people::{ask, keep_compacting, watch};
 use stage::{Stage, Watched};
 use std::{sync::atomic::Ordering, time::Duration};
+use workload::{keep_compacting, run_client, watch};
 
 /// Coverage marks: each must occur in some seed. The simulator itself reports the last three.
 pub const MARKS: &[&str] = &[
@@ -89,14 +89,14 @@ const WATCH_PROGRESS: Duration = Duration::from_millis(500);
 const TEST_HOOKS: u64 = 1 << 35;
 
 /// The results collected from the clients and the checker.
-struct Told {
+struct Observations {
     history: Vec<Operation>,
     watches: Vec<Watched>,
     /// The changes made by the committed log.
     changes: Vec<Change>,
 }
 
-impl Told {
+impl Observations {
     fn check(&self) -> Result<(), Violation> {
         kv::witness(&self.history, &self.changes)?;
         kv::linearizable(&self.history)?;
@@ -118,16 +118,16 @@ pub(super) static FULL: FullLane = FullLane {
 };
 
 async fn simulate(world: World, run: Run) -> u64 {
-    let told = observe(Stage::new(world.clone(), run.black_box), run.mutant).await;
-    if let Err(violation) = told.check() {
+    let observations = observe(Stage::new(world.clone(), run.black_box), run.mutant).await;
+    if let Err(violation) = observations.check() {
         world.report(violation);
     }
-    let completed = told
+    let completed = observations
         .history
         .iter()
         .filter(|operation| operation.returned.is_some());
     let completed = completed.count() as u64;
-    let unknown = told.history.len() as u64 - completed;
+    let unknown = observations.history.len() as u64 - completed;
     world
         .shared::<UnknownOutcomes>()
         .0
@@ -136,7 +136,7 @@ async fn simulate(world: World, run: Run) -> u64 {
 }
 
 /// Runs the nodes and the clients, and collects what they have seen.
-async fn observe(stage: Stage, bug: Option<&'static Planted>) -> Told {
+async fn observe(stage: Stage, bug: Option<&'static Planted>) -> Observations {
     let world = stage.world.clone();
     let nodes = world.plan().nodes;
     let chosen = choose(&world.plan(), bug.and_then(Planted::replica));
@@ -152,7 +152,7 @@ async fn observe(stage: Stage, bug: Option<&'static Planted>) -> Told {
             let (stage, endpoints) = (stage.clone(), endpoints.clone());
             let chosen = chosen.clone();
             world.client(&format!("client-{}", number + 1), move |host| async move {
-                ask(stage, host, number, endpoints, &chosen).await
+                run_client(stage, host, number, endpoints, &chosen).await
             })
         })
         .collect();
@@ -181,12 +181,14 @@ async fn observe(stage: Stage, bug: Option<&'static Planted>) -> Told {
     let plan = world.plan();
     let is_calm = plan.faults.is_empty() && world.events().is_empty() && plan.network.loss == 0.0;
     let unanswered = match is_calm {
-        true => never_answered(&history),
+        true => missing_response(&history),
         false => None,
     };
     // Clients with planned calls may make none after the last fault. The checker always does.
-    let all_ask = plan.calls.is_none();
-    if let Some(message) = unanswered.or_else(|| unserved(&history, settled).filter(|_| all_ask)) {
+    let all_clients_call = plan.calls.is_none();
+    if let Some(message) =
+        unanswered.or_else(|| unserved(&history, settled).filter(|_| all_clients_call))
+    {
         world.fail("liveness", message, None);
     }
     let mut watches = Vec::new();
@@ -194,10 +196,10 @@ async fn observe(stage: Stage, bug: Option<&'static Planted>) -> Told {
         watches.extend(watcher.await.into_iter().flatten());
     }
     cluster::settle(&world).await;
-    let judge = {
+    let checker = {
         let (stage, endpoints) = (stage.clone(), endpoints.clone());
         world.client("judge", move |host| async move {
-            let told = judge::judge(
+            let results = check::check(
                 stage.clone(),
                 host.clone(),
                 &endpoints,
@@ -206,15 +208,15 @@ async fn observe(stage: Stage, bug: Option<&'static Planted>) -> Told {
             )
             .await;
             let changes = stage.changes();
-            let scene = alone::Scene {
+            let scene = force_new_cluster::Scene {
                 stage: &stage,
                 host: &host,
                 endpoints: &endpoints,
                 election_timeout: timeout,
             };
-            match (alone::choose(&stage), foreign::choose(&scene)) {
+            match (force_new_cluster::choose(&stage), foreign::choose(&scene)) {
                 _ if !stage.world.failures().is_empty() => {}
-                (Some(recovery), _) => alone::go_on(&scene, recovery).await,
+                (Some(recovery), _) => force_new_cluster::go_on(&scene, recovery).await,
                 (None, Some(returned)) => foreign::go_on(&scene, returned).await,
                 (None, None) => {
                     if let Some(member) = rejoin::choose(&scene) {
@@ -224,16 +226,16 @@ async fn observe(stage: Stage, bug: Option<&'static Planted>) -> Told {
                     }
                 }
             }
-            (told, changes)
+            (results, changes)
         })
     };
     let mut changes = Vec::new();
-    if let Some(((asked, watched), seen)) = judge.await {
-        history.extend(asked);
+    if let Some(((operations, watched), seen)) = checker.await {
+        history.extend(operations);
         watches.extend(watched);
         changes = seen;
     }
-    Told {
+    Observations {
         history,
         watches,
         changes,
@@ -241,7 +243,7 @@ async fn observe(stage: Stage, bug: Option<&'static Planted>) -> Told {
 }
 
 /// Describes the first operation that got no response, if any.
-fn never_answered(history: &[Operation]) -> Option<String> {
+fn missing_response(history: &[Operation]) -> Option<String> {
     let lost = history.iter().find(|o| o.returned.is_none())?;
     Some(format!(
         "{}, called at {:.3} s, got no response although no fault had occurred",
@@ -263,9 +265,9 @@ fn unserved(history: &[Operation], settled: u64) -> Option<String> {
     (0..CLIENTS).find_map(|client| {
         let missing = [(true, "write"), (false, "read")];
         let missing = missing.iter().find(|(kind, _)| !is_served(client, *kind));
-        missing.map(|(_, what)| {
+        missing.map(|(_, description)| {
             format!(
-                "no {what} that client {} sent after {:.3} s, long after the last fault, got a response",
+                "no {description} that client {} sent after {:.3} s, long after the last fault, got a response",
                 client + 1,
                 settled as f64 / 1e9
             )
@@ -283,7 +285,7 @@ struct Observed {
 impl Process for Observed {
     fn configure(&self, node: u32, config: &mut NodeConfig, hooks: &mut Hooks) {
         let peers = &mut config.cluster.peers;
-        peers.retain(|peer, _| self.stage.is_told(node, *peer as u32 - 1));
+        peers.retain(|peer, _| self.stage.lists_member(node, *peer as u32 - 1));
         config.limits.watch_progress = WATCH_PROGRESS;
         hooks.mutant = self.bug.and_then(Planted::replica);
         hooks.kv_mutant = self.bug.and_then(Planted::kv);
@@ -297,11 +299,11 @@ impl Process for Observed {
         } else {
             10_000
         };
-        let least = (plan.network.delay_min_ns + plan.network.delay_tail_ns) / byte_ns;
-        let mut draws = Draws::new(plan.seed, Domain::Workload, TEST_HOOKS);
-        let chunk_bytes = draws.magnitude(least.max(64), 2 * least.max(2_048));
+        let min_bytes = (plan.network.delay_min_ns + plan.network.delay_tail_ns) / byte_ns;
+        let mut rng = SeededRng::new(plan.seed, Domain::Workload, TEST_HOOKS);
+        let chunk_bytes = rng.magnitude(min_bytes.max(64), 2 * min_bytes.max(2_048));
         hooks.snapshot_chunk_bytes = chunk_bytes as usize;
-        hooks.snapshot_window = chunk_bytes * draws.range(1, 5);
+        hooks.snapshot_window = chunk_bytes * rng.range(1, 5);
     }
 
     fn expects_start_error(&self, error: &LaunchFailure) -> bool {
@@ -341,7 +343,7 @@ impl Process for Observed {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use holdfast_sim::check::kv::{Answer, Body, Call};
+    use holdfast_sim::check::kv::{Body, Call, Response};
 
     fn served(from: u64) -> Vec<Operation> {
         let calls = [
@@ -353,7 +355,7 @@ mod tests {
             client,
             called: from,
             call,
-            returned: Some((from + 5, Answer { revision: 2, body })),
+            returned: Some((from + 5, Response { revision: 2, body })),
         })
         .collect()
     }
@@ -371,7 +373,7 @@ mod tests {
     }
 
     #[test]
-    fn a_watch_of_some_keys_is_held_against_those_keys() {
+    fn a_watch_of_some_keys_is_checked_against_those_keys() {
         let change = |revision, key| Change {
             revision,
             key,

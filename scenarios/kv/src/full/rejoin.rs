@@ -1,9 +1,9 @@
 //! The final phase of some runs: a running member is removed by mistake and added again. It must become a voter again.
 
-use super::alone::{KEY, Scene};
+use super::force_new_cluster::{KEY, Scene};
 use holdfast_client::{Condition, Retry, wire::cluster::MemberRequest};
 use holdfast_harness::cluster::{PEER_PORT, name};
-use holdfast_sim::draw::{Domain, Draws};
+use holdfast_sim::draw::{Domain, SeededRng};
 use std::time::Duration;
 
 /// The fraction of runs with this phase, among those with no other final phase.
@@ -16,9 +16,9 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// Decides randomly whether a member is removed and added again in this run, and which member.
 pub(super) fn choose(scene: &Scene<'_>) -> Option<u32> {
     let plan = scene.stage.world.plan();
-    let mut draws = Draws::new(plan.seed, Domain::Workload, ENTITY);
-    let is_so = draws.chance(SHARE) && plan.nodes > 2;
-    is_so.then(|| draws.range(0, u64::from(plan.nodes)) as u32)
+    let mut rng = SeededRng::new(plan.seed, Domain::Workload, ENTITY);
+    let is_so = rng.chance(SHARE) && plan.nodes > 2;
+    is_so.then(|| rng.range(0, u64::from(plan.nodes)) as u32)
 }
 
 /// Removes a member, adds it again, and waits until it is a voter.
@@ -37,16 +37,18 @@ pub(super) async fn go_on(scene: &Scene<'_>, member: u32) {
             member,
         );
     }
-    let is_done = async |wanted: Option<&str>| {
+    let is_done = async |expected: Option<&str>| {
         let until = host.now().saturating_add(TIMEOUT);
         while host.now() < until {
             for endpoint in cluster.endpoints() {
                 let Ok(reply) = cluster.cluster(endpoint).await else {
                     continue;
                 };
-                let role = reply.members.iter().find(|one| one.node == node);
-                let role = role.map(|one| one.role.to_string());
-                if reply.leader == Some(reply.node) && !reply.changing && role.as_deref() == wanted
+                let role = reply.members.iter().find(|entry| entry.node == node);
+                let role = role.map(|entry| entry.role.to_string());
+                if reply.leader == Some(reply.node)
+                    && !reply.changing
+                    && role.as_deref() == expected
                 {
                     return true;
                 }

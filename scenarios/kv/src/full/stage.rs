@@ -84,7 +84,7 @@ impl Stage {
     }
 
     /// Sets the member list that a node uses from its next start. `None` means all members.
-    pub(super) fn tell_members(&self, node: u32, members: Option<Vec<u32>>) {
+    pub(super) fn set_members(&self, node: u32, members: Option<Vec<u32>>) {
         let mut lists = self.lists.lock().unwrap_or_else(PoisonError::into_inner);
         match members {
             Some(members) => lists.insert(node, members),
@@ -93,7 +93,7 @@ impl Stage {
     }
 
     /// Returns whether `other` is in the member list that `node` would start with now.
-    pub(super) fn is_told(&self, node: u32, other: u32) -> bool {
+    pub(super) fn lists_member(&self, node: u32, other: u32) -> bool {
         let lists = self.lists.lock().unwrap_or_else(PoisonError::into_inner);
         lists
             .get(&node)

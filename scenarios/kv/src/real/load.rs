@@ -2,7 +2,7 @@
 
 use super::{
     super::{
-        http::{CompareBy, carry_out, is_passing},
+        http::{CompareBy, execute, is_passing},
         workload::Generator,
     },
     wait_for,
@@ -11,7 +11,7 @@ use holdfast_client::{Client, ClientConfig};
 use holdfast_host::{Host, Moment};
 use holdfast_sim::check::{
     Violation,
-    kv::{Answer, Body, Operation},
+    kv::{Body, Operation, Response},
 };
 use std::{
     sync::{
@@ -60,7 +60,7 @@ impl Recorder {
             .iter()
             .filter(|operation| operation.called > moment.as_nanos());
         later.find_map(|operation| match &operation.returned {
-            Some((at, answer)) if is_write(answer) => Some(Moment::from_nanos(*at)),
+            Some((at, response)) if is_write(response) => Some(Moment::from_nanos(*at)),
             _ => None,
         })
     }
@@ -78,9 +78,9 @@ impl Recorder {
 }
 
 /// Returns whether a response acknowledges a change.
-pub fn is_write(answer: &Answer) -> bool {
+pub fn is_write(response: &Response) -> bool {
     matches!(
-        answer.body,
+        response.body,
         Body::Put | Body::Deleted(true) | Body::CompareAndSet(true)
     )
 }
@@ -182,9 +182,9 @@ impl Actor {
     async fn step(&mut self) {
         let call = self.generator.call();
         let called = self.host.now().as_nanos();
-        let result = carry_out(&self.client, self.by, &call).await;
+        let result = execute(&self.client, self.by, &call).await;
         let returned = match result {
-            Ok(answer) => Some((self.host.now().as_nanos(), answer)),
+            Ok(response) => Some((self.host.now().as_nanos(), response)),
             // A call may be rejected for a transient reason, but never as invalid.
             Err(error) if error.is_definite() => {
                 if !is_passing(&call, &error) {
@@ -199,8 +199,8 @@ impl Actor {
             }
             Err(_) => None,
         };
-        if let Some((_, answer)) = &returned {
-            self.generator.learn(&call, answer);
+        if let Some((_, response)) = &returned {
+            self.generator.learn(&call, response);
         }
         self.recorder.record(Operation {
             client: self.number,

@@ -5,7 +5,7 @@ mod verdict;
 
 pub use crate::compat::real_aliases::*;
 pub use load::{Load, Recorder, is_write};
-pub use verdict::{changes, check, check_that_a_loss_shows, judge};
+pub use verdict::{changes, check, check_history, check_that_a_loss_shows};
 
 use holdfast_client::{Client, ClientConfig, wire::StatusReply};
 use holdfast_host::Host;
@@ -15,27 +15,27 @@ use std::time::Duration;
 /// The maximum time to wait for a cluster to react.
 pub const TIMEOUT: Duration = Duration::from_secs(30);
 /// The polling interval.
-const LOOK: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// Polls `look` until it returns a value.
+/// Polls `poll` until it returns a value.
 ///
 /// # Errors
 /// Fails if it returns no value within [`TIMEOUT`].
 pub async fn wait_for<T>(
     host: &Host,
-    what: &str,
-    mut look: impl AsyncFnMut() -> Option<T>,
+    description: &str,
+    mut poll: impl AsyncFnMut() -> Option<T>,
 ) -> Result<T, Violation> {
     let deadline = host.now().saturating_add(TIMEOUT);
     loop {
-        if let Some(found) = look().await {
+        if let Some(found) = poll().await {
             return Ok(found);
         }
         if host.now() >= deadline {
-            let message = format!("timed out after {TIMEOUT:?} waiting for {what}");
+            let message = format!("timed out after {TIMEOUT:?} waiting for {description}");
             return Err(Violation::new("liveness", message));
         }
-        host.sleep(LOOK).await;
+        host.sleep(POLL_INTERVAL).await;
     }
 }
 

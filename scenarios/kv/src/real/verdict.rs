@@ -22,7 +22,7 @@ use std::collections::BTreeMap;
 pub async fn check(nodes: &Nodes, history: &[Operation]) -> Result<(), Violation> {
     let contents = contents(nodes).await?;
     let changes = changes(nodes, contents.revision).await?;
-    judge(history, &changes)?;
+    check_history(history, &changes)?;
     let found: Vec<Found> = contents.kvs.iter().map(http::found).collect();
     let expected = outcome(&changes);
     if found != expected {
@@ -38,12 +38,12 @@ pub async fn check(nodes: &Nodes, history: &[Operation]) -> Result<(), Violation
 /// Panics if the loss is not detected.
 pub fn check_that_a_loss_shows(history: &[Operation], mut changes: Vec<Change>) {
     let revision = history.iter().rev().find_map(|operation| {
-        let (_, answer) = operation.returned.as_ref()?;
-        is_write(answer).then_some(answer.revision)
+        let (_, response) = operation.returned.as_ref()?;
+        is_write(response).then_some(response.revision)
     });
     let revision = revision.expect("writes were acknowledged");
     changes.retain(|change| change.revision != revision);
-    let violation = judge(history, &changes).expect_err("a write was lost");
+    let violation = check_history(history, &changes).expect_err("a write was lost");
     assert_eq!(violation.property, "witness");
 }
 
@@ -51,7 +51,7 @@ pub fn check_that_a_loss_shows(history: &[Operation], mut changes: Vec<Change>) 
 ///
 /// # Errors
 /// Fails if a response is inconsistent with either.
-pub fn judge(history: &[Operation], changes: &[Change]) -> Result<(), Violation> {
+pub fn check_history(history: &[Operation], changes: &[Change]) -> Result<(), Violation> {
     kv::witness(history, changes)?;
     kv::linearizable(history)
 }
@@ -82,11 +82,11 @@ async fn contents(nodes: &Nodes) -> Result<RangeReply, Violation> {
             consistency: Consistency::Stale,
             ..RangeQuery::default()
         };
-        let held = client.range(&query).await;
-        let held = held.map_err(|error| Violation::new("liveness", error.to_string()))?;
-        let others = contents.get_or_insert_with(|| held.clone());
-        if held != *others {
-            let message = format!("{endpoint} holds {held:?}, but other nodes hold {others:?}");
+        let reply = client.range(&query).await;
+        let reply = reply.map_err(|error| Violation::new("liveness", error.to_string()))?;
+        let others = contents.get_or_insert_with(|| reply.clone());
+        if reply != *others {
+            let message = format!("{endpoint} holds {reply:?}, but other nodes hold {others:?}");
             return Err(Violation::new("equal-state", message));
         }
     }
@@ -115,11 +115,11 @@ pub async fn changes(nodes: &Nodes, revision: u64) -> Result<Vec<Change>, Violat
 
 /// Returns the state that results from `changes`, sorted by key.
 fn outcome(changes: &[Change]) -> Vec<Found> {
-    let mut held = BTreeMap::new();
+    let mut entries = BTreeMap::new();
     for change in changes {
         match change.value {
-            None => held.remove(&change.key),
-            Some(value) => held.insert(
+            None => entries.remove(&change.key),
+            Some(value) => entries.insert(
                 change.key,
                 Found {
                     key: change.key,
@@ -129,7 +129,7 @@ fn outcome(changes: &[Change]) -> Vec<Found> {
             ),
         };
     }
-    held.into_values().collect()
+    entries.into_values().collect()
 }
 
 fn client(host: &Host, endpoints: &[String]) -> Client {

@@ -171,13 +171,13 @@ impl World {
     }
 }
 
-fn expect<T: PartialEq + Debug>(what: &str, expected: &T, actual: &T) -> Checked {
+fn expect<T: PartialEq + Debug>(description: &str, expected: &T, actual: &T) -> Checked {
     if expected == actual {
         return Ok(());
     }
     violation(
         "recall",
-        format!("{what}: expected {expected:?}, got {actual:?}"),
+        format!("{description}: expected {expected:?}, got {actual:?}"),
     )
 }
 

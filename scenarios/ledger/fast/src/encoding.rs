@@ -6,7 +6,7 @@ use crate::{
     world::{Checked, Entry, violation},
 };
 use holdfast_ledger::{BalanceLimits, History, Ledger, Memory, ReadError, Transfer};
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use std::io::{self, ErrorKind, Read, Write};
 
 /// The size of an account or a transfer, in bytes.
@@ -17,15 +17,15 @@ const INJECTED: ErrorKind = ErrorKind::TimedOut;
 const FIRST_ID: u128 = 1 << 126;
 
 /// Checks the encoding of the state that the first entries of `log` create.
-pub(crate) fn check(log: &[Entry], draws: &mut Draws) -> Checked {
-    let mut ledger = replay(log, draws);
+pub(crate) fn check(log: &[Entry], rng: &mut SeededRng) -> Checked {
+    let mut ledger = replay(log, rng);
     let parts = encode(&ledger);
     let bytes = parts.concat();
     for _ in 0..10 {
-        check_corruption(&bytes, pick_offset(draws, &parts), draws)?;
+        check_corruption(&bytes, pick_offset(rng, &parts), rng)?;
     }
     for _ in 0..4 {
-        check_read_error(&bytes, pick_offset(draws, &parts))?;
+        check_read_error(&bytes, pick_offset(rng, &parts))?;
     }
 
     let mut other = ledger.history().clone();
@@ -35,14 +35,14 @@ pub(crate) fn check(log: &[Entry], draws: &mut Draws) -> Checked {
         return violation("storage", message);
     }
 
-    enlarge(&mut ledger, draws);
+    enlarge(&mut ledger, rng);
     check_write_errors("history", |sink| ledger.history().write(sink))?;
     check_write_errors("ledger", |sink| ledger.write(sink))
 }
 
-fn replay(log: &[Entry], draws: &mut Draws) -> Ledger<Memory> {
+fn replay(log: &[Entry], rng: &mut SeededRng) -> Ledger<Memory> {
     let mut ledger = Ledger::new(Memory::default());
-    for entry in log.iter().take(draws.magnitude(1, 30) as usize) {
+    for entry in log.iter().take(rng.magnitude(1, 30) as usize) {
         let clock = entry.command.time;
         ledger.expire(clock);
         let batches = entry.request.iter().flat_map(|request| &request.0);
@@ -55,7 +55,7 @@ fn replay(log: &[Entry], draws: &mut Draws) -> Ledger<Memory> {
             }
         }
     }
-    (1..=draws.range(0, 4)).for_each(|id| limit(&mut ledger, id.into()));
+    (1..=rng.range(0, 4)).for_each(|id| limit(&mut ledger, id.into()));
     ledger
 }
 
@@ -67,8 +67,8 @@ fn limit(ledger: &mut Ledger<Memory>, id: u128) {
 }
 
 /// Adds so many records of each kind that they do not fit into a write buffer.
-fn enlarge(ledger: &mut Ledger<Memory>, draws: &mut Draws) {
-    let mut ids = |max| (FIRST_ID..).take(draws.magnitude(64, max) as usize);
+fn enlarge(ledger: &mut Ledger<Memory>, rng: &mut SeededRng) {
+    let mut ids = |max| (FIRST_ID..).take(rng.magnitude(64, max) as usize);
     let accounts = Vec::from_iter(ids(700).map(plain_account));
     ledger.create_accounts(ledger.request_time(0, accounts.len()), &accounts);
     ids(300).for_each(|id| limit(ledger, id));
@@ -99,25 +99,25 @@ fn decode(source: &mut dyn Read) -> Result<Ledger<Memory>, ReadError> {
 }
 
 /// Picks an offset in the concatenated parts, often near the start or the end of one.
-fn pick_offset(draws: &mut Draws, parts: &[Vec<u8>; 2]) -> usize {
-    let (start, part) = *draws.pick(&[(0, &parts[0]), (parts[0].len(), &parts[1])]);
+fn pick_offset(rng: &mut SeededRng, parts: &[Vec<u8>; 2]) -> usize {
+    let (start, part) = *rng.pick(&[(0, &parts[0]), (parts[0].len(), &parts[1])]);
     let length = part.len() as u64;
-    let offset = match draws.range(0, 4) {
-        0 => draws.magnitude(1, length) - 1,
-        1 => length - draws.magnitude(1, length),
-        _ => draws.range(0, length),
+    let offset = match rng.range(0, 4) {
+        0 => rng.magnitude(1, length) - 1,
+        1 => length - rng.magnitude(1, length),
+        _ => rng.range(0, length),
     };
     start + offset as usize
 }
 
 /// Flips a bit, or repeats a record. The result must be rejected, unless only unused bits have changed.
-fn check_corruption(original: &[u8], at: usize, draws: &mut Draws) -> Checked {
+fn check_corruption(original: &[u8], at: usize, rng: &mut SeededRng) -> Checked {
     let mut bytes = original.to_vec();
-    let flaw = if draws.chance(0.2) && at + 2 * RECORD <= bytes.len() {
+    let flaw = if rng.chance(0.2) && at + 2 * RECORD <= bytes.len() {
         bytes.copy_within(at..at + RECORD, at + RECORD);
         "a repeated record"
     } else {
-        bytes[at] ^= 1 << draws.range(0, 8);
+        bytes[at] ^= 1 << rng.range(0, 8);
         "a flipped bit"
     };
 

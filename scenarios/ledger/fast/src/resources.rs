@@ -10,7 +10,7 @@ use holdfast_host::{Disk, UnixTime};
 use holdfast_ledger::{AccountFilter, QueryFilter};
 use holdfast_ledger_books::{Books, BooksOptions, Change};
 use holdfast_replica::{DiskCommand, DiskMachine, SegmentMachine};
-use holdfast_sim::{check::Violation, disk::SimDisk, draw::Draws, plan::DiskProfile};
+use holdfast_sim::{check::Violation, disk::SimDisk, draw::SeededRng, plan::DiskProfile};
 use std::{collections::BTreeSet, fmt::Display, path::Path};
 
 /// The number of indexes that one merge combines.
@@ -20,13 +20,13 @@ const NOW: UnixTime = UnixTime::from_nanos(0);
 const UNUSED_ID: u128 = 1_000;
 
 /// Creates one transfer per command, so that all parts of the history have the same size.
-pub(crate) fn check(options: &BooksOptions, draws: &mut Draws) -> Checked {
-    let part = draws.range(2, 4);
+pub(crate) fn check(options: &BooksOptions, rng: &mut SeededRng) -> Checked {
+    let part = rng.range(2, 4);
     let options = BooksOptions {
         part: part as usize,
         ..options.clone()
     };
-    let disk = &mut SimDisk::new(draws.bits(), 3, &DiskProfile::default());
+    let disk = &mut SimDisk::new(rng.bits(), 3, &DiskProfile::default());
     let mut books = Books::open(disk, options.clone()).map_err(failed)?;
     apply(
         &mut books,
@@ -34,7 +34,7 @@ pub(crate) fn check(options: &BooksOptions, draws: &mut Draws) -> Checked {
         Change::Accounts(&[1, 2, 3].map(plain_account)),
     )?;
 
-    let transfers = draws.range(FAN_IN, 80) * part + draws.range(0, part);
+    let transfers = rng.range(FAN_IN, 80) * part + rng.range(0, part);
     for number in 1..=transfers {
         let id = u128::from(number) + u128::from(number % 2) * UNUSED_ID;
         apply(
@@ -42,7 +42,7 @@ pub(crate) fn check(options: &BooksOptions, draws: &mut Draws) -> Checked {
             disk,
             Change::Transfers(&[plain_transfer(id, 1, 2)]),
         )?;
-        if number == transfers || draws.chance(0.02) {
+        if number == transfers || rng.chance(0.02) {
             books.persist(disk, NOW).map_err(failed)?;
             check_segments(&mut books, number / part)?;
             check_files(&mut books, disk)?;
@@ -98,7 +98,8 @@ fn check_files(books: &mut Books, disk: &mut SimDisk) -> Checked {
     let open = disk.open_files();
     let open = open.iter().filter_map(|path| path.rsplit('/').next());
     let (outputs, leaked): (Vec<_>, Vec<_>) = open.partition(|name| name.ends_with(".tmp"));
-    let mut expected = BTreeSet::from_iter(version.segments.iter().map(|one| one.file_name()));
+    let mut expected =
+        BTreeSet::from_iter(version.segments.iter().map(|segment| segment.file_name()));
     expected.extend(outputs.into_iter().map(str::to_owned));
 
     let names = disk.list(Path::new(BOOKS)).map_err(failed)?.into_iter();

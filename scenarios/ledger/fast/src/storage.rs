@@ -3,7 +3,7 @@
 use crate::world::{BOOKS, Checked, World, violation};
 use holdfast_host::{Disk, OpenMode, UnixTime, read_file, write_all_at};
 use holdfast_ledger_books::Books;
-use holdfast_replica::{DiskMachine, DiskMachineError, HeldPart, KnownParts};
+use holdfast_replica::{DiskMachine, DiskMachineError, KnownParts, PinnedPart};
 use holdfast_segments::{SegmentsError, restore};
 use holdfast_sim::{check::Violation, disk::SimDisk, plan::DiskProfile};
 use std::{error::Error, io, path::Path};
@@ -62,7 +62,7 @@ impl World {
     fn open(&mut self) -> Checked<Result<Books, SegmentsError>> {
         loop {
             let opened = Books::open(&mut self.machine.disk, self.options.clone());
-            let Err(SegmentsError::Damaged { file, why }) = &opened else {
+            let Err(SegmentsError::Damaged { file, why: reason }) = &opened else {
                 return Ok(opened);
             };
             if self.machine.disk.power_failed() {
@@ -71,7 +71,7 @@ impl World {
             let Some(mut copy) = self.copies.get(file).cloned() else {
                 return violation(
                     "recovery",
-                    format!("expected {file} to be intact, got: {why}"),
+                    format!("expected {file} to be intact, got: {reason}"),
                 );
             };
 
@@ -224,21 +224,21 @@ impl World {
     /// Returns the bytes of a snapshot, or `None` after a storage failure.
     fn snapshot(&mut self, books: &mut Books) -> Checked<Option<Vec<u8>>> {
         let disk = &mut self.machine.disk;
-        let Ok(held) = books.hold(disk, UnixTime::from_nanos(self.machine.now), Path::new(""))
+        let Ok(image) = books.hold(disk, UnixTime::from_nanos(self.machine.now), Path::new(""))
         else {
             return Ok(None);
         };
         self.persisted = books.applied();
-        if !held.is_whole(disk) {
+        if !image.is_whole(disk) {
             return Ok(None);
         }
 
         let mut snapshot = Vec::new();
         let mut files = Vec::new();
-        for part in held.parts() {
+        for part in image.parts() {
             match part {
-                HeldPart::Bytes(bytes) => snapshot.extend(bytes),
-                HeldPart::File(path) => {
+                PinnedPart::Bytes(bytes) => snapshot.extend(bytes),
+                PinnedPart::File(path) => {
                     let Ok(bytes) = read_file(disk, path, u64::MAX) else {
                         return Ok(None);
                     };
@@ -293,8 +293,10 @@ impl World {
             let message = format!("expected a replica on a healthy disk to work, got: {error}");
             Violation::new("recovery", message)
         };
-        let mut copy = self.receive(disk, snapshot).map_err(|it| failed(&*it))?;
-        copy.persist(disk, now).map_err(|it| failed(&it))?;
+        let mut copy = self
+            .receive(disk, snapshot)
+            .map_err(|error| failed(&*error))?;
+        copy.persist(disk, now).map_err(|error| failed(&error))?;
         let old = state(&mut copy, disk, now);
 
         let operations = self.machine.draws.magnitude(1, 200) - 1;
@@ -311,7 +313,8 @@ impl World {
         }
 
         disk.power_cut();
-        let mut restarted = Books::open(disk, self.options.clone()).map_err(|it| failed(&it))?;
+        let mut restarted =
+            Books::open(disk, self.options.clone()).map_err(|error| failed(&error))?;
         let actual = state(&mut restarted, disk, now);
         if actual == new || result.is_err() && actual == old {
             return Ok(());

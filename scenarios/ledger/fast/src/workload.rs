@@ -10,7 +10,7 @@ use crate::{
 use holdfast_ledger::{AccountStatus, CreateResult, TransferStatus};
 use holdfast_ledger_books::Change;
 use holdfast_replica::DiskCommand;
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 
 /// The number of clients that send requests.
 const CLIENTS: u64 = 3;
@@ -21,19 +21,19 @@ impl World {
         self.create(Batch::CreateAccounts(accounts), self.epoch)
     }
 
-    pub(crate) fn write(&mut self, draws: &mut Draws, number: u32) -> Checked {
-        let clock = self.clock(draws);
+    pub(crate) fn write(&mut self, rng: &mut SeededRng, number: u32) -> Checked {
+        let clock = self.clock(rng);
         self.generator.begin_step(number, clock);
         let is_due = self
             .model
             .next_deadline()
             .is_some_and(|deadline| deadline <= clock + 1);
-        if draws.chance(if is_due { self.rates.expiry } else { 0.01 }) {
+        if rng.chance(if is_due { self.rates.expiry } else { 0.01 }) {
             self.expire(clock)?;
         }
 
-        if draws.chance(self.rates.limits) {
-            let limits = self.generator.limits(draws, &self.model);
+        if rng.chance(self.rates.limits) {
+            let limits = self.generator.limits(rng, &self.model);
             self.model.set_limits(&limits);
             self.machine.marks.hit("account-limited");
             self.describe(|| brief(&limits));
@@ -43,32 +43,32 @@ impl World {
                 None,
                 Response::None,
             )?;
-        } else if draws.chance(self.rates.bulk) {
-            let transfers = self.generator.bulk(draws, &self.model);
+        } else if rng.chance(self.rates.bulk) {
+            let transfers = self.generator.bulk(rng, &self.model);
             self.create(Batch::CreateTransfers(transfers), clock)?;
-        } else if draws.chance(self.rates.crowd) {
-            self.register_crowd(draws, number, clock)?;
-        } else if draws.chance(self.rates.sessions) {
-            let batches = *draws.pick(&[1, 1, 2, 3]);
-            let request = self.generator.write(draws, &self.model, batches);
-            self.send(draws, request, clock)?;
+        } else if rng.chance(self.rates.crowd) {
+            self.register_crowd(rng, number, clock)?;
+        } else if rng.chance(self.rates.sessions) {
+            let batches = *rng.pick(&[1, 1, 2, 3]);
+            let request = self.generator.write(rng, &self.model, batches);
+            self.send(rng, request, clock)?;
         } else {
-            let Request(mut batches) = self.generator.write(draws, &self.model, 1);
+            let Request(mut batches) = self.generator.write(rng, &self.model, 1);
             self.create(batches.remove(0), clock)?;
         }
         self.check_state()
     }
 
-    pub(crate) fn read(&mut self, draws: &mut Draws, number: u32) -> Checked {
-        let clock = self.clock(draws);
+    pub(crate) fn read(&mut self, rng: &mut SeededRng, number: u32) -> Checked {
+        let clock = self.clock(rng);
         self.generator.begin_step(number, clock);
-        if draws.chance(self.rates.sessions) {
-            let batches = *draws.pick(&[1, 1, 2, 3]);
-            let request = self.generator.read(draws, &self.model, batches);
-            return self.send(draws, request, clock);
+        if rng.chance(self.rates.sessions) {
+            let batches = *rng.pick(&[1, 1, 2, 3]);
+            let request = self.generator.read(rng, &self.model, batches);
+            return self.send(rng, request, clock);
         }
 
-        let Request(batches) = self.generator.read(draws, &self.model, 3);
+        let Request(batches) = self.generator.read(rng, &self.model, 3);
         for batch in &batches {
             self.describe(|| batch.to_string());
             self.check_read(batch)?;
@@ -77,11 +77,11 @@ impl World {
     }
 
     /// Returns the leader's clock, which sometimes goes back or stops right at a boundary.
-    fn clock(&self, draws: &mut Draws) -> u64 {
+    fn clock(&self, rng: &mut SeededRng) -> u64 {
         let clock = self.epoch + self.machine.now;
-        let offset = draws.range(0, 4);
+        let offset = rng.range(0, 4);
         let deadline = self.model.next_deadline();
-        match draws.range(0, 12) {
+        match rng.range(0, 12) {
             0 => clock - SECOND / 2,
             1 | 2 => deadline
                 .filter(|deadline| *deadline < clock + SECOND)
@@ -137,18 +137,18 @@ impl World {
     }
 
     /// Sends a request in a client's session, sometimes with a duplicate or an invalid header.
-    fn send(&mut self, draws: &mut Draws, request: Request, clock: u64) -> Checked {
-        let client = u128::from(draws.range(1, CLIENTS + 1));
-        let registration = self.message(draws, client, None);
-        let registers = draws.chance(0.9);
+    fn send(&mut self, rng: &mut SeededRng, request: Request, clock: u64) -> Checked {
+        let client = u128::from(rng.range(1, CLIENTS + 1));
+        let registration = self.message(rng, client, None);
+        let registers = rng.chance(0.9);
         if registers && self.sessions.last_message(client).is_none() {
             self.deliver(registration.clone(), clock)?;
         }
 
         let previous = self.sessions.last_message(client).cloned();
-        let mut message = self.message(draws, client, Some(request));
+        let mut message = self.message(rng, client, Some(request));
         let header = &mut message.header;
-        match draws.range(0, 60) {
+        match rng.range(0, 60) {
             0 => header.session = header.session.saturating_sub(1),
             1 => header.session += 1,
             2 => header.release += 1,
@@ -160,24 +160,24 @@ impl World {
             _ => {}
         }
 
-        if let Some(previous) = previous.clone().filter(|_| draws.chance(0.2)) {
+        if let Some(previous) = previous.clone().filter(|_| rng.chance(0.2)) {
             self.machine.marks.hit("request-retried");
             self.deliver(previous, clock)?;
         }
         self.deliver(message, clock)?;
-        match previous.filter(|_| draws.chance(0.1)) {
+        match previous.filter(|_| rng.chance(0.1)) {
             Some(delayed) => self.deliver(delayed, clock),
             None => Ok(()),
         }
     }
 
     /// Registers so many clients that the session table is just full, or that some sessions are evicted.
-    fn register_crowd(&mut self, draws: &mut Draws, number: u32, clock: u64) -> Checked {
-        let count = MAX_SESSIONS as u64 - draws.range(0, CLIENTS + 1);
+    fn register_crowd(&mut self, rng: &mut SeededRng, number: u32, clock: u64) -> Checked {
+        let count = MAX_SESSIONS as u64 - rng.range(0, CLIENTS + 1);
         self.describe(|| format!("{count} clients register"));
         for index in 0..count {
             let client = (u128::from(number) + 1) << 32 | u128::from(index);
-            let message = self.message(draws, client, None);
+            let message = self.message(rng, client, None);
             let index = self.log.len() as u64 + 1;
             let expected = self
                 .sessions
@@ -187,9 +187,9 @@ impl World {
         Ok(())
     }
 
-    fn message(&self, draws: &mut Draws, client: u128, request: Option<Request>) -> Message {
+    fn message(&self, rng: &mut SeededRng, client: u128, request: Option<Request>) -> Message {
         Message {
-            header: self.sessions.next_header(client, draws.bits().into()),
+            header: self.sessions.next_header(client, rng.bits().into()),
             request,
             is_truncated: false,
         }

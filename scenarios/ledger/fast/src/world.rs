@@ -14,7 +14,7 @@ use holdfast_replica::DiskCommand;
 use holdfast_sim::{
     check::Violation,
     disk::DiskFault,
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     plan::{DiskProfile, FaultPlan},
     steps::Steps,
 };
@@ -80,43 +80,43 @@ pub(crate) struct World {
 
 impl World {
     pub(crate) fn new(seed: u64, mutant: Option<Mutant>, is_drawn: bool) -> World {
-        let mut draws = Draws::new(seed, Domain::Workload, 0);
+        let mut rng = SeededRng::new(seed, Domain::Workload, 0);
         let profile = DiskProfile {
-            short_io: *draws.pick(&[0.0, 0.05]),
-            write_back: *draws.pick(&[0.0, 0.2]),
-            sync_error: *draws.pick(&[0.0, 0.0, 0.01]),
+            short_io: *rng.pick(&[0.0, 0.05]),
+            write_back: *rng.pick(&[0.0, 0.2]),
+            sync_error: *rng.pick(&[0.0, 0.0, 0.01]),
             ..DiskProfile::default()
         };
         let options = BooksOptions {
             // Small parts cause many merges, and large ones keep the history in memory.
-            part: *draws.pick(&[1, 4, 8, 8, 8, 32, 200, 1 << 16]),
+            part: *rng.pick(&[1, 4, 8, 8, 8, 32, 200, 1 << 16]),
             mends: true,
             mutant,
             ..BooksOptions::new(PathBuf::from(BOOKS), IDENTITY)
         };
         let mut rates = Rates {
-            power_cut: *draws.pick(&[0.0, 0.05, 0.05, 0.1]),
-            sessions: *draws.pick(&[0.0, 0.3, 0.9]),
-            limits: *draws.pick(&[0.0, 0.03, 0.1]),
-            bulk: if draws.chance(0.06) { 0.12 } else { 0.0 },
-            crowd: if draws.chance(0.1) { 0.03 } else { 0.0 },
-            expiry: *draws.pick(&[0.05, 0.3, 0.8]),
-            io_error: *draws.pick(&[0.0, 0.0, 0.2]),
+            power_cut: *rng.pick(&[0.0, 0.05, 0.05, 0.1]),
+            sessions: *rng.pick(&[0.0, 0.3, 0.9]),
+            limits: *rng.pick(&[0.0, 0.03, 0.1]),
+            bulk: if rng.chance(0.06) { 0.12 } else { 0.0 },
+            crowd: if rng.chance(0.1) { 0.03 } else { 0.0 },
+            expiry: *rng.pick(&[0.05, 0.3, 0.8]),
+            io_error: *rng.pick(&[0.0, 0.0, 0.2]),
         };
         // Only large files are written in several operations.
         if rates.bulk > 0.0 {
             rates.io_error = 0.5;
         }
         // Only in the last of these can a timeout overflow.
-        let epoch = *draws.pick(&[
+        let epoch = *rng.pick(&[
             SECOND,
             1_800_000_000 * SECOND,
             MAX_TIMESTAMP - 1_000_000 * SECOND,
         ]);
-        let generator = Generator::new(&mut draws, 0);
+        let generator = Generator::new(&mut rng, 0);
         let lane = is_drawn.then_some(BOOKS);
         World {
-            machine: Machine::new(seed, draws, &profile, marks::all(), lane),
+            machine: Machine::new(seed, rng, &profile, marks::all(), lane),
             profile,
             options,
             rates,
@@ -135,11 +135,11 @@ impl World {
     pub(crate) fn run(&mut self, plan: &FaultPlan) -> Checked {
         self.run_steps(plan)?;
 
-        let draws = &mut Draws::new(plan.seed, Domain::Workload, SEPARATE_CHECKS);
-        encoding::check(&self.log, draws)?;
-        match draws.range(0, 30) {
-            0 => scale::check(draws),
-            1..4 => resources::check(&self.options, draws),
+        let rng = &mut SeededRng::new(plan.seed, Domain::Workload, SEPARATE_CHECKS);
+        encoding::check(&self.log, rng)?;
+        match rng.range(0, 30) {
+            0 => scale::check(rng),
+            1..4 => resources::check(&self.options, rng),
             _ => Ok(()),
         }
     }
@@ -152,14 +152,14 @@ impl World {
         self.create_main_accounts()?;
 
         let mut steps = Steps::new(plan, count as u32);
-        while let Some(mut draws) = steps.next(&mut self.machine.trace) {
+        while let Some(mut rng) = steps.next(&mut self.machine.trace) {
             self.machine.now = (u64::from(steps.number()) + 1) * STEP_NS;
-            self.machine.draws = Draws::new(draws.bits(), Domain::DiskFault, 0);
-            self.step(&mut draws, steps.number())?;
+            self.machine.draws = SeededRng::new(rng.bits(), Domain::DiskFault, 0);
+            self.step(&mut rng, steps.number())?;
         }
 
         self.machine.now += STEP_NS;
-        self.machine.draws = Draws::new(plan.seed, Domain::Workload, FINAL_CHECKS);
+        self.machine.draws = SeededRng::new(plan.seed, Domain::Workload, FINAL_CHECKS);
         self.machine.disk.keep_power();
         for _ in 0..100 {
             self.books = None;
@@ -175,7 +175,7 @@ impl World {
         )
     }
 
-    fn step(&mut self, draws: &mut Draws, number: u32) -> Checked {
+    fn step(&mut self, rng: &mut SeededRng, number: u32) -> Checked {
         if self.books.is_none() {
             self.start()?;
             // Replaying large batches after every restart would take most of the time.
@@ -183,15 +183,15 @@ impl World {
                 self.persist();
             }
         }
-        let operations = draws.magnitude(1, 60) - 1;
-        if draws.chance(self.rates.power_cut) && self.books.is_some() {
+        let operations = rng.magnitude(1, 60) - 1;
+        if rng.chance(self.rates.power_cut) && self.books.is_some() {
             self.describe(|| format!("the power fails after {operations} disk operations"));
             self.machine.disk.cut_after(operations);
         }
 
-        match draws.range(0, 40) {
-            0..23 => self.with_io_error(|world| world.write(draws, number))?,
-            23..31 => self.with_io_error(|world| world.read(draws, number))?,
+        match rng.range(0, 40) {
+            0..23 => self.with_io_error(|world| world.write(rng, number))?,
+            23..31 => self.with_io_error(|world| world.read(rng, number))?,
             31..36 => self.with_io_error(|world| {
                 world.persist();
                 Ok(())
@@ -215,11 +215,13 @@ impl World {
 
     /// Runs an action in which one disk operation may fail. The process must then exit.
     fn with_io_error(&mut self, action: impl FnOnce(&mut World) -> Checked) -> Checked {
-        let Machine { disk, draws, .. } = &mut self.machine;
+        let Machine {
+            disk, draws: rng, ..
+        } = &mut self.machine;
         let errors = disk.fatal_errors();
-        if draws.chance(self.rates.io_error) {
-            disk.fail_after(Some(draws.magnitude(1, 60) - 1));
-        } else if draws.chance(self.rates.io_error / 2.0) {
+        if rng.chance(self.rates.io_error) {
+            disk.fail_after(Some(rng.magnitude(1, 60) - 1));
+        } else if rng.chance(self.rates.io_error / 2.0) {
             disk.inject(DiskFault::Read);
         }
         action(self)?;

@@ -11,7 +11,7 @@ use crate::full::Checked;
 use holdfast_api::ProblemKind::{self, BadRequest, WrongStatus};
 use holdfast_ledger::{Account, AccountStatus, BalanceLimits};
 use holdfast_ledger_fast_lane::generate::pick_stable;
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use serde_json::json;
 
 /// The only accounts with reservations that expire. They have no limits, so that no result depends on when that happens.
@@ -30,23 +30,23 @@ pub(super) struct Opening {
 }
 
 impl Opening {
-    fn new(draws: &mut Draws, id: String, ledger: u32) -> Opening {
-        let has_rule = draws.chance(0.15) && !UNLIMITED.contains(&id.as_str());
+    fn new(rng: &mut SeededRng, id: String, ledger: u32) -> Opening {
+        let has_rule = rng.chance(0.15) && !UNLIMITED.contains(&id.as_str());
         Opening {
             id,
             name: None,
             class: None,
             rule: if has_rule {
-                draws.pick::<&str>(&RULES[1..])
+                rng.pick::<&str>(&RULES[1..])
             } else {
                 "any"
             },
             fields: Account {
                 ledger,
-                code: *draws.pick(&[1, 1, 2]),
-                user_data_128: *draws.pick(&[0, 5, u128::MAX]),
-                user_data_64: *draws.pick(&[0, 6, u64::MAX]),
-                user_data_32: *draws.pick(&[0, 7, u32::MAX]),
+                code: *rng.pick(&[1, 1, 2]),
+                user_data_128: *rng.pick(&[0, 5, u128::MAX]),
+                user_data_64: *rng.pick(&[0, 6, u64::MAX]),
+                user_data_32: *rng.pick(&[0, 7, u32::MAX]),
                 ..Account::default()
             },
         }
@@ -93,7 +93,7 @@ impl Opening {
 }
 
 impl RestClient {
-    pub(super) async fn open_main_accounts(&mut self, draws: &mut Draws) -> Checked {
+    pub(super) async fn open_main_accounts(&mut self, rng: &mut SeededRng) -> Checked {
         let mut accounts = vec![
             "liabilities:ann",
             "equity:tips",
@@ -102,41 +102,40 @@ impl RestClient {
         ];
         accounts.extend(UNLIMITED);
         // Other workloads take names of three components for their own.
-        if !self.world.is_shared_by_workloads() && draws.chance(0.5) {
+        if !self.world.is_shared_by_workloads() && rng.chance(0.5) {
             accounts.push("assets:safe:drawer");
         }
         let mut accounts: Vec<_> = accounts.into_iter().map(|id| (id, CURRENCY)).collect();
-        if draws.chance(0.4) {
+        if rng.chance(0.4) {
             accounts.extend([("revenues:points", POINTS), ("equity:points", POINTS)]);
         }
         for (id, ledger) in accounts {
-            self.open(Opening::new(draws, id.to_owned(), ledger))
-                .await?;
+            self.open(Opening::new(rng, id.to_owned(), ledger)).await?;
         }
         Ok(())
     }
 
     /// Opens a new account, or an existing one with the same or other fields.
-    pub(super) async fn open_account(&mut self, draws: &mut Draws) -> Checked {
-        let (root, class) = *draws.pick(&Class::ROOTS);
-        let name = match draws.range(0, 3) {
+    pub(super) async fn open_account(&mut self, rng: &mut SeededRng) -> Checked {
+        let (root, class) = *rng.pick(&Class::ROOTS);
+        let name = match rng.range(0, 3) {
             0 => format!("Süd {}", self.step),
             _ => format!("{root}:n{}", self.step),
         };
-        let ledger = self.pick_account(draws, None).ledger;
-        if draws.chance(0.4) {
+        let ledger = self.pick_account(rng, None).ledger;
+        if rng.chance(0.4) {
             let number = (8_000 + self.step).to_string();
-            let mut opening = Opening::new(draws, number, ledger);
-            match draws.range(0, 3) {
+            let mut opening = Opening::new(rng, number, ledger);
+            match rng.range(0, 3) {
                 0 => opening.id = name,
                 1 => opening.name = Some(name),
                 _ => return self.open(opening).await,
             }
-            opening.class = draws.chance(0.4).then(|| draws.pick(&Class::ROOTS).1);
+            opening.class = rng.chance(0.4).then(|| rng.pick(&Class::ROOTS).1);
             return self.open(opening).await;
         }
 
-        let mut opening = draws.pick(&self.opened).clone();
+        let mut opening = rng.pick(&self.opened).clone();
         let is_number = opening.id.parse::<u128>().is_ok();
         let is_pinned = self
             .books
@@ -144,10 +143,10 @@ impl RestClient {
             .is_some_and(|id| self.pinned.contains(&id));
         let may_change_type =
             !is_pinned && !self.may_close_again && !UNLIMITED.contains(&opening.id.as_str());
-        match draws.range(0, 10) {
-            0 => opening.rule = *draws.pick(&RULES),
-            1 => opening.fields.ledger = *draws.pick(&[0, CURRENCY, POINTS]),
-            2 => opening.fields.code = draws.range(0, 3) as u16,
+        match rng.range(0, 10) {
+            0 => opening.rule = *rng.pick(&RULES),
+            1 => opening.fields.ledger = *rng.pick(&[0, CURRENCY, POINTS]),
+            2 => opening.fields.code = rng.range(0, 3) as u16,
             3 => opening.fields.user_data_64 ^= 1,
             4 if is_number => opening.name = Some("liabilities:ann".to_owned()),
             4..8 if is_number && may_change_type => opening.name = Some(name),
@@ -221,15 +220,15 @@ impl RestClient {
         response.expect(&Ok(super::http::without_nulls(expected)))
     }
 
-    pub(super) async fn limit(&mut self, draws: &mut Draws) -> Checked {
-        let id = self.pick_account(draws, None).id;
+    pub(super) async fn limit(&mut self, rng: &mut SeededRng) -> Checked {
+        let id = self.pick_account(rng, None).id;
         if self.pinned.contains(&id) || UNLIMITED.contains(&self.books.label(id).as_str()) {
             return Ok(());
         }
-        let mut limit = |low: i128| match draws.range(0, 5) {
+        let mut limit = |low: i128| match rng.range(0, 5) {
             0 | 1 => None,
             2 => Some(0),
-            _ => Some(low + i128::from(draws.range(0, 400))),
+            _ => Some(low + i128::from(rng.range(0, 400))),
         };
         let floor = limit(-350);
         let ceiling = limit(-50);
@@ -237,7 +236,7 @@ impl RestClient {
             "floor": floor.map(|floor| floor.to_string()),
             "ceiling": ceiling.map(|ceiling| ceiling as i64),
         });
-        let request = Request::put(&["accounts", &self.refer_to(draws, id), "limits"], body);
+        let request = Request::put(&["accounts", &self.refer_to(rng, id), "limits"], body);
         let response = self.http.send(&request).await?;
         if floor
             .zip(ceiling)
@@ -265,17 +264,21 @@ impl RestClient {
     }
 
     /// Picks an account, which is in the same ledger as `counterpart` if there is one.
-    pub(super) fn pick_account(&self, draws: &mut Draws, counterpart: Option<&Account>) -> Account {
+    pub(super) fn pick_account(
+        &self,
+        rng: &mut SeededRng,
+        counterpart: Option<&Account>,
+    ) -> Account {
         let accounts = self.books.model.accounts().values();
-        let accounts = accounts.filter(|one| {
-            counterpart.is_none_or(|other| one.ledger == other.ledger && one.id != other.id)
+        let accounts = accounts.filter(|account| {
+            counterpart.is_none_or(|other| account.ledger == other.ledger && account.id != other.id)
         });
-        *pick_stable(draws, accounts, |account| account.id).expect("each ledger has two accounts")
+        *pick_stable(rng, accounts, |account| account.id).expect("each ledger has two accounts")
     }
 
     /// Returns an account's name or its number.
-    pub(super) fn refer_to(&self, draws: &mut Draws, id: u128) -> String {
-        if draws.chance(0.2) {
+    pub(super) fn refer_to(&self, rng: &mut SeededRng, id: u128) -> String {
+        if rng.chance(0.2) {
             id.to_string()
         } else {
             self.books.label(id)
@@ -283,15 +286,15 @@ impl RestClient {
     }
 
     /// Picks an amount, sometimes one that takes `debit` just to or beyond its limit.
-    pub(super) fn amount(&self, draws: &mut Draws, debit: &Account) -> u128 {
+    pub(super) fn amount(&self, rng: &mut SeededRng, debit: &Account) -> u128 {
         let floor = self.books.model.limits(debit.id).0;
         let balance =
             debit.credits_posted as i128 - (debit.debits_posted + debit.debits_pending) as i128;
-        let room = balance - if floor == i128::MIN { 0 } else { floor };
-        match draws.range(0, 20) {
+        let headroom = balance - if floor == i128::MIN { 0 } else { floor };
+        match rng.range(0, 20) {
             0 => 1 << 70,
-            1..5 if room > 0 => room as u128 + u128::from(draws.range(0, 2)),
-            _ => draws.magnitude(1, 1_500).into(),
+            1..5 if headroom > 0 => headroom as u128 + u128::from(rng.range(0, 2)),
+            _ => rng.magnitude(1, 1_500).into(),
         }
     }
 }

@@ -151,7 +151,7 @@ impl Books {
     pub(super) fn transaction(&self, id: &str) -> Option<&Transaction> {
         self.transactions
             .iter()
-            .find(|one| one.description.id == id)
+            .find(|transaction| transaction.description.id == id)
     }
 
     /// Returns the event that created a transfer.
@@ -257,8 +257,9 @@ impl Books {
         } else {
             0
         };
-        let has_transfer = |one: &&Transaction| {
-            one.events
+        let has_transfer = |entry: &&Transaction| {
+            entry
+                .events
                 .iter()
                 .any(|part| part.transfer.id == transfer.id)
         };
@@ -266,15 +267,15 @@ impl Books {
             .transactions
             .iter()
             .find(has_transfer)
-            .filter(|one| !one.is_standalone);
+            .filter(|entry| !entry.is_standalone);
         without_nulls(json!({
             "created_at": time(transfer.timestamp),
             "id": transfer.id.to_string(),
             "kind": kind(transfer),
             "other_account_id": other.to_string(),
             "other_account": self.name(other),
-            "transaction": transaction.map(|one| &one.description.id),
-            "description": transaction.map(|one| &one.description.text),
+            "transaction": transaction.map(|entry| &entry.description.id),
+            "description": transaction.map(|entry| &entry.description.text),
             "change": (posted * direction * sign(self.class(account))).to_string(),
             "amount": transfer.amount.to_string(),
             "balance": self.balance(event.account(account)),

@@ -16,8 +16,8 @@ pub(super) enum Format {
 impl Books {
     /// Returns a description of the first thing that is wrong with an export.
     pub(super) fn export_error(&self, format: Format, text: &str) -> Option<String> {
-        let missing = |piece: &str| {
-            let key = piece
+        let missing = |fragment: &str| {
+            let key = fragment
                 .trim()
                 .split(' ')
                 .max_by_key(|word| word.len())
@@ -28,7 +28,7 @@ impl Books {
                 .take(4)
                 .collect();
             Some(format!(
-                "expected the text {piece:?} once and in order, got {similar:?}"
+                "expected the text {fragment:?} once and in order, got {similar:?}"
             ))
         };
 
@@ -150,7 +150,7 @@ impl Books {
                 || (is_below && format == Format::Beancount && other.ledger == account.ledger)
         });
         let balance = included
-            .map(|one| one.debits_posted as i128 - one.credits_posted as i128)
+            .map(|entry| entry.debits_posted as i128 - entry.credits_posted as i128)
             .sum();
         let balance = amount(format, account.ledger, balance);
         match format {

@@ -30,14 +30,14 @@ pub(super) fn number(value: &Value) -> u128 {
 }
 
 /// The client's changes since the model last followed the feed.
-pub(super) struct News {
+pub(super) struct FeedUpdate {
     /// Has the array of the changes as its body.
     response: Response,
     /// The number of events that the model had before.
     known: usize,
 }
 
-impl News {
+impl FeedUpdate {
     fn changes(&self) -> &[Value] {
         self.response.body().as_array().map_or(&[], Vec::as_slice)
     }
@@ -99,34 +99,34 @@ impl RestClient {
     }
 
     /// Reads the new changes, and gives the model the expiries that precede the first new transfer.
-    pub(super) async fn read_news(&mut self) -> Checked<News> {
+    pub(super) async fn read_update(&mut self) -> Checked<FeedUpdate> {
         let request = Request::get(&["transfers"], json!({"after": time(self.feed_position)}));
         let (response, last, _) = self.list(&request, "changes", 100).await?;
         response.expect_status(Ok(()))?;
         self.feed_position = last.map_or(self.feed_position, |last| parse_time(&last["at"]));
 
         let known = self.books.model.events().len();
-        let news = News { response, known };
-        let expiries = news
+        let update = FeedUpdate { response, known };
+        let expiries = update
             .changes()
             .iter()
             .take_while(|change| change["ran_out"] == true);
         expiries.for_each(|change| self.expire(change));
-        Ok(news)
+        Ok(update)
     }
 
     /// Checks that the changes are exactly the model's, once it has executed the request that caused them.
-    pub(super) fn check_news(&mut self, news: &News) -> Checked {
-        let rest = news
+    pub(super) fn check_update(&mut self, update: &FeedUpdate) -> Checked {
+        let rest = update
             .changes()
             .iter()
             .skip_while(|change| change["ran_out"] == true);
         rest.filter(|change| change["ran_out"] == true)
             .for_each(|change| self.expire(change));
 
-        let events = &self.books.model.events()[news.known..];
+        let events = &self.books.model.events()[update.known..];
         let expected = events.iter().map(|event| self.books.change_json(event));
-        news.response.expect(&Ok(expected.collect()))
+        update.response.expect(&Ok(expected.collect()))
     }
 
     /// Gives the model an expiry. It ignores one that is not due, so that the feed then differs from it.
@@ -142,9 +142,9 @@ impl RestClient {
 
     /// Checks that the only new changes are expiries. Returns whether there are any.
     pub(super) async fn catch_up(&mut self) -> Checked<bool> {
-        let news = self.read_news().await?;
-        self.check_news(&news)?;
-        Ok(!news.changes().is_empty())
+        let update = self.read_update().await?;
+        self.check_update(&update)?;
+        Ok(!update.changes().is_empty())
     }
 
     /// Checks the response to an idempotent request. It is sent again if an expiry may explain a difference.

@@ -3,7 +3,7 @@
 use super::{CURRENCY, RestClient, http::Request};
 use crate::full::Checked;
 use holdfast_api::ProblemKind::{BadRequest, InvalidCursor, NotFound};
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use http::Method;
 use serde_json::{Value, json};
 
@@ -12,16 +12,16 @@ const CREDIT: &str = "7002";
 const UNKNOWN: &str = "assets:unknown";
 
 impl RestClient {
-    pub(super) async fn send_invalid(&mut self, draws: &mut Draws) -> Checked {
+    pub(super) async fn send_invalid(&mut self, rng: &mut SeededRng) -> Checked {
         for _ in 0..3 {
-            let (requests, kind) = match draws.range(0, 10) {
+            let (requests, kind) = match rng.range(0, 10) {
                 0..3 => (malformed_transactions(), BadRequest),
                 3..7 => (malformed_requests(), BadRequest),
                 7..9 => (unknown_objects(), NotFound),
                 _ => (invalid_cursors(), InvalidCursor),
             };
             self.http
-                .send(draws.pick(&requests))
+                .send(rng.pick(&requests))
                 .await?
                 .expect_status(Err(kind))?;
         }

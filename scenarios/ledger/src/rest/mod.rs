@@ -22,7 +22,7 @@ use self::http::Http;
 use super::full::{Checked, clocks, settings};
 use books::Books;
 use holdfast_host::Host;
-use holdfast_sim::{draw::Draws, full::World};
+use holdfast_sim::{draw::SeededRng, full::World};
 use std::collections::BTreeSet;
 use time::DAY;
 
@@ -66,7 +66,7 @@ pub(super) struct RestClient {
     http: Http,
     books: Books,
     /// Whether no other client uses the ledger.
-    is_alone: bool,
+    is_sole_client: bool,
     /// The number of the current step.
     step: u32,
     /// The time up to which the model has the change feed.
@@ -84,13 +84,17 @@ pub(super) struct RestClient {
 
 impl RestClient {
     /// Sends requests until the last fault has ended.
-    pub(super) async fn work(world: &World, host: &Host, is_alone: bool) -> Checked<RestClient> {
-        let mut draws = settings(world.plan().seed, SETTINGS);
+    pub(super) async fn work(
+        world: &World,
+        host: &Host,
+        is_sole_client: bool,
+    ) -> Checked<RestClient> {
+        let mut rng = settings(world.plan().seed, SETTINGS);
         let mut client = RestClient {
             world: world.clone(),
             http: Http::new(world, host),
             books: Books::default(),
-            is_alone,
+            is_sole_client,
             step: 0,
             feed_position: 0,
             opened: Vec::new(),
@@ -102,34 +106,34 @@ impl RestClient {
         };
         let mut actions = vec![Action::Book];
         for (action, weight, share) in ACTIONS {
-            if draws.chance(share) {
+            if rng.chance(share) {
                 actions.extend(vec![action; weight]);
             }
         }
-        client.open_main_accounts(&mut draws).await?;
+        client.open_main_accounts(&mut rng).await?;
 
-        let mut steps = world.steps(1..draws.magnitude(150, 800));
-        while let Some(mut draws) = steps.next().await {
+        let mut steps = world.steps(1..rng.magnitude(150, 800));
+        while let Some(mut rng) = steps.next().await {
             client.step = steps.number();
-            client.switch_node(&mut draws);
-            client.act(*draws.pick(&actions), &mut draws).await?;
+            client.switch_node(&mut rng);
+            client.act(*rng.pick(&actions), &mut rng).await?;
         }
         Ok(client)
     }
 
-    async fn act(&mut self, action: Action, draws: &mut Draws) -> Checked {
+    async fn act(&mut self, action: Action, rng: &mut SeededRng) -> Checked {
         match action {
-            Action::Read => self.read(draws).await,
-            Action::Report => self.report(draws).await,
-            Action::Invalid => self.send_invalid(draws).await,
-            _ if self.is_read_only => self.read(draws).await,
-            Action::Open => self.open_account(draws).await,
-            Action::Limit => self.limit(draws).await,
-            Action::Transfer => self.transfer(draws).await,
-            Action::Batch => self.transfer_batch(draws).await,
-            Action::Book => self.book(draws).await,
-            Action::Reverse => self.reverse(draws).await,
-            Action::Close => self.close(draws).await,
+            Action::Read => self.read(rng).await,
+            Action::Report => self.report(rng).await,
+            Action::Invalid => self.send_invalid(rng).await,
+            _ if self.is_read_only => self.read(rng).await,
+            Action::Open => self.open_account(rng).await,
+            Action::Limit => self.limit(rng).await,
+            Action::Transfer => self.transfer(rng).await,
+            Action::Batch => self.transfer_batch(rng).await,
+            Action::Book => self.book(rng).await,
+            Action::Reverse => self.reverse(rng).await,
+            Action::Close => self.close(rng).await,
         }
     }
 
@@ -149,8 +153,8 @@ impl RestClient {
         Ok(requests + self.http.requests)
     }
 
-    fn switch_node(&mut self, draws: &mut Draws) {
-        self.http.node = draws.range(0, self.world.plan().nodes.into()) as usize;
+    fn switch_node(&mut self, rng: &mut SeededRng) {
+        self.http.node = rng.range(0, self.world.plan().nodes.into()) as usize;
     }
 
     /// Returns the date, and the number of days from it beyond which all nodes agree on what is past.
@@ -163,7 +167,7 @@ impl RestClient {
     }
 
     /// Picks a date near today.
-    fn day(&self, draws: &mut Draws) -> u64 {
-        self.today().0 + 3 - draws.range(0, 11)
+    fn day(&self, rng: &mut SeededRng) -> u64 {
+        self.today().0 + 3 - rng.range(0, 11)
     }
 }

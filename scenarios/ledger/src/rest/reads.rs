@@ -12,7 +12,7 @@ use crate::full::Checked;
 use holdfast_api::ProblemKind::{BadRequest, NotFound};
 use holdfast_ledger::Account;
 use holdfast_ledger_fast_lane::{generate::pick_stable, model::Event};
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use serde_json::{Value, json};
 
 /// The number of pages after which a step stops reading a list.
@@ -34,13 +34,13 @@ fn is_between(time: u64, from: Option<u64>, until: Option<u64>) -> bool {
 }
 
 impl RestClient {
-    pub(super) async fn read(&mut self, draws: &mut Draws) -> Checked {
-        let account = self.pick_account(draws, None);
-        let label = self.refer_to(draws, account.id);
-        let from = self.moment(draws);
-        let until = self.moment(draws).filter(|until| Some(*until) >= from);
-        let limit = *draws.pick(&[0, 1, 2, 5, 20]);
-        match draws.range(0, 11) {
+    pub(super) async fn read(&mut self, rng: &mut SeededRng) -> Checked {
+        let account = self.pick_account(rng, None);
+        let label = self.refer_to(rng, account.id);
+        let from = self.moment(rng);
+        let until = self.moment(rng).filter(|until| Some(*until) >= from);
+        let limit = *rng.pick(&[0, 1, 2, 5, 20]);
+        match rng.range(0, 11) {
             0 | 1 => {
                 let request = Request::get(&["accounts", &label], json!({"at": from.map(moment)}));
                 self.check(&request, |books| {
@@ -50,19 +50,17 @@ impl RestClient {
             }
             2 => {
                 let transfers = self.books.model.transfers().keys();
-                let id = pick_stable(draws, transfers, |id| **id)
-                    .copied()
-                    .unwrap_or(1);
+                let id = pick_stable(rng, transfers, |id| **id).copied().unwrap_or(1);
                 let request = Request::get(&["transfers", &id.to_string()], json!({}));
                 self.check(&request, |books| {
                     books.transfer_with_state_json(id).ok_or(NotFound)
                 })
                 .await
             }
-            3 | 4 => self.check_transaction(draws).await,
+            3 | 4 => self.check_transaction(rng).await,
             5 => {
-                let ledger = draws.chance(0.7).then_some(account.ledger);
-                let code = draws.chance(0.4).then_some(account.code);
+                let ledger = rng.chance(0.7).then_some(account.ledger);
+                let code = rng.chance(0.4).then_some(account.code);
                 self.check_accounts(ledger, code, limit, PAGES).await
             }
             6 | 7 => {
@@ -86,30 +84,29 @@ impl RestClient {
     }
 
     /// Picks a time at or next to that of an event, or a date.
-    fn moment(&self, draws: &mut Draws) -> Option<u64> {
-        match draws.range(0, 12) {
-            0 => Some(*draws.pick(&[0, DISTANT_DAY * DAY])),
-            1 => Some((self.today().0 + draws.range(0, 2)) * DAY),
+    fn moment(&self, rng: &mut SeededRng) -> Option<u64> {
+        match rng.range(0, 12) {
+            0 => Some(*rng.pick(&[0, DISTANT_DAY * DAY])),
+            1 => Some((self.today().0 + rng.range(0, 2)) * DAY),
             2..8 => {
-                let event =
-                    pick_stable(draws, self.books.model.events(), |event| event.transfer.id)?;
-                Some(event.timestamp + draws.range(0, 3) - 1)
+                let event = pick_stable(rng, self.books.model.events(), |event| event.transfer.id)?;
+                Some(event.timestamp + rng.range(0, 3) - 1)
             }
             _ => None,
         }
     }
 
     /// Reads a transaction, or a transfer that may not be one.
-    async fn check_transaction(&mut self, draws: &mut Draws) -> Checked {
+    async fn check_transaction(&mut self, rng: &mut SeededRng) -> Checked {
         let transactions = &self.books.transactions;
-        let transaction = match draws.range(0, 5) {
+        let transaction = match rng.range(0, 5) {
             0 => None,
             1 => transactions.last(),
-            _ => pick_stable(draws, transactions, |one| one.events[0].transfer.id),
+            _ => pick_stable(rng, transactions, |entry| entry.events[0].transfer.id),
         };
-        let transfer = pick_stable(draws, self.books.model.transfers().keys(), |id| **id);
-        let id = transaction.map_or(transfer.unwrap_or(&1).to_string(), |one| {
-            one.description.id.clone()
+        let transfer = pick_stable(rng, self.books.model.transfers().keys(), |id| **id);
+        let id = transaction.map_or(transfer.unwrap_or(&1).to_string(), |entry| {
+            entry.description.id.clone()
         });
         let request = Request::get(&["transactions", &id], json!({}));
         self.check(&request, |books| {
@@ -131,8 +128,8 @@ impl RestClient {
         );
         self.check_list(&request, "accounts", pages, |books| {
             let mut accounts: Vec<&Account> = books.model.accounts().values().collect();
-            accounts.retain(|one| ledger.is_none_or(|ledger| one.ledger == ledger));
-            accounts.retain(|one| code.is_none_or(|code| one.code == code));
+            accounts.retain(|account| ledger.is_none_or(|ledger| account.ledger == ledger));
+            accounts.retain(|account| code.is_none_or(|code| account.code == code));
             accounts.sort_by_key(|account| account.timestamp);
             accounts
                 .into_iter()
@@ -186,8 +183,10 @@ impl RestClient {
                 let booked = books
                     .transactions
                     .iter()
-                    .filter(|one| is_between(one.booked_at(), from, until));
-                booked.map(|one| books.journal_json(one)).collect()
+                    .filter(|transaction| is_between(transaction.booked_at(), from, until));
+                booked
+                    .map(|transaction| books.journal_json(transaction))
+                    .collect()
             },
         )
         .await
@@ -217,10 +216,10 @@ impl RestClient {
         }
     }
 
-    pub(super) async fn report(&mut self, draws: &mut Draws) -> Checked {
-        let mut day = || match draws.range(0, 16) {
-            0 => Some(*draws.pick(&[0, 1, DISTANT_DAY - 1, DISTANT_DAY])),
-            1..12 => Some(self.day(draws)),
+    pub(super) async fn report(&mut self, rng: &mut SeededRng) -> Checked {
+        let mut day = || match rng.range(0, 16) {
+            0 => Some(*rng.pick(&[0, 1, DISTANT_DAY - 1, DISTANT_DAY])),
+            1..12 => Some(self.day(rng)),
             _ => None,
         };
         let mut days = [day(), day()];
@@ -229,21 +228,21 @@ impl RestClient {
         }
         let [from, until] = days;
 
-        let ledger = self.pick_account(draws, None).ledger;
+        let ledger = self.pick_account(rng, None).ledger;
         let has_two_ledgers = self
             .books
             .model
             .accounts()
             .values()
-            .any(|one| one.ledger == POINTS);
-        let omits_ledger = (has_two_ledgers || self.is_alone) && draws.chance(0.15);
+            .any(|account| account.ledger == POINTS);
+        let omits_ledger = (has_two_ledgers || self.is_sole_client) && rng.chance(0.15);
         let stated = (!omits_ledger).then_some(ledger);
         let as_of = json!({"ledger": stated, "date": until.map(date)});
         let period = json!({"ledger": stated, "from": from.map(date), "until": until.map(date)});
-        let (path, query, expected) = match draws.range(0, 10) {
+        let (path, query, expected) = match rng.range(0, 10) {
             0 => {
                 return self
-                    .check_export(*draws.pick(&[Format::Hledger, Format::Beancount]))
+                    .check_export(*rng.pick(&[Format::Hledger, Format::Beancount]))
                     .await;
             }
             1..4 => (
@@ -284,7 +283,7 @@ impl RestClient {
             ),
         ];
         let mut accounts = self.books.model.accounts().values();
-        let is_optional = self.is_alone && accounts.all(|account| account.ledger == CURRENCY);
+        let is_optional = self.is_sole_client && accounts.all(|account| account.ledger == CURRENCY);
         for (path, expected) in reports {
             let query = json!({"ledger": (!is_optional).then_some(CURRENCY)});
             let request = Request::get(&[path], query);

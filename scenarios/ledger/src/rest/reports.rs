@@ -14,7 +14,10 @@ pub(super) type Balances = BTreeMap<(Option<Class>, String), i128>;
 impl Books {
     fn sum(&self, ledger: u32, includes: impl Fn(&Transaction) -> bool) -> Balances {
         let mut balances = Balances::new();
-        let included = self.transactions.iter().filter(|one| includes(one));
+        let included = self
+            .transactions
+            .iter()
+            .filter(|transaction| includes(transaction));
         for (id, amount) in included.flat_map(Transaction::postings) {
             if self.model.accounts()[&id].ledger == ledger {
                 *balances
@@ -28,7 +31,9 @@ impl Books {
 
     /// Returns the balances at the end of a day.
     pub(super) fn balances(&self, ledger: u32, until: Option<u64>) -> Balances {
-        self.sum(ledger, |one| one.day() <= until.unwrap_or(u64::MAX))
+        self.sum(ledger, |transaction| {
+            transaction.day() <= until.unwrap_or(u64::MAX)
+        })
     }
 
     pub(super) fn trial_balance(&self, ledger: u32, until: Option<u64>) -> Value {
@@ -68,8 +73,8 @@ impl Books {
         until: Option<u64>,
     ) -> Value {
         let days = from.unwrap_or(0)..=until.unwrap_or(u64::MAX);
-        let balances = self.sum(ledger, |one| {
-            days.contains(&one.day()) && !one.description.ends_period
+        let balances = self.sum(ledger, |transaction| {
+            days.contains(&transaction.day()) && !transaction.description.ends_period
         });
         json!({
             "income": section(&balances, Some(Class::Income)),

@@ -3,7 +3,7 @@
 use super::{
     RestClient,
     books::{Class, Description, Transaction},
-    feed::{News, number},
+    feed::{FeedUpdate, number},
     http::{Request, Response, without_nulls},
     reports::earnings,
     time::{DISTANT_DAY, date, parse_time, time},
@@ -13,7 +13,7 @@ use holdfast_api::ProblemKind::{self, BadRequest, WrongStatus};
 use holdfast_ledger::{Account, Transfer};
 use holdfast_ledger_fast_lane::generate::pick_stable;
 use holdfast_ledger_service::api::is_of_closed_period;
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -30,15 +30,15 @@ pub(super) struct Booking {
 }
 
 impl RestClient {
-    pub(super) async fn book(&mut self, draws: &mut Draws) -> Checked {
-        let earlier = pick_stable(draws, &self.sent_bookings, |booking| booking.step.into());
-        if let Some(booking) = earlier.filter(|_| draws.chance(0.25)) {
-            return self.book_again(draws, booking.clone()).await;
+    pub(super) async fn book(&mut self, rng: &mut SeededRng) -> Checked {
+        let earlier = pick_stable(rng, &self.sent_bookings, |booking| booking.step.into());
+        if let Some(booking) = earlier.filter(|_| rng.chance(0.25)) {
+            return self.book_again(rng, booking.clone()).await;
         }
 
-        let description = self.description(draws);
-        let postings = self.postings(draws);
-        let code = *draws.pick(&[1, 1, 4]);
+        let description = self.description(rng);
+        let postings = self.postings(rng);
+        let code = *rng.pick(&[1, 1, 4]);
         let mut body = json!({
             "debit": {},
             "credit": {},
@@ -49,7 +49,7 @@ impl RestClient {
         });
         for (id, amount) in &postings {
             let side = if *amount > 0 { "debit" } else { "credit" };
-            body[side][self.refer_to(draws, *id)] = amount.abs().to_string().into();
+            body[side][self.refer_to(rng, *id)] = amount.abs().to_string().into();
         }
 
         let is_closed = description.day.is_some() && description.day <= self.books.closed_until;
@@ -74,29 +74,29 @@ impl RestClient {
             request,
             status,
         });
-        self.switch_node(draws);
+        self.switch_node(rng);
         if status.is_err() {
             self.world.mark("transaction-rejected");
             return self.catch_up().await.map(drop);
         }
 
         self.world.mark("transaction-booked");
-        let news = self.read_news().await?;
-        self.record(&response, &news, description, &postings, code)?;
+        let update = self.read_update().await?;
+        self.record(&response, &update, description, &postings, code)?;
         response.expect(&Ok(json!(self.books.transaction_json(&id))))
     }
 
     /// Repeats a request, which must have the same outcome, or alters it, which must be rejected.
-    async fn book_again(&mut self, draws: &mut Draws, booking: Booking) -> Checked {
+    async fn book_again(&mut self, rng: &mut SeededRng, booking: Booking) -> Checked {
         let Booking {
             id,
             mut request,
             mut status,
             ..
         } = booking;
-        if let Some(booked) = self.books.transaction(&id).filter(|_| draws.chance(0.5)) {
+        if let Some(booked) = self.books.transaction(&id).filter(|_| rng.chance(0.5)) {
             let fields = &mut request.fields;
-            match draws.range(0, 5) {
+            match rng.range(0, 5) {
                 0 => fields["description"] = "something else".into(),
                 1 => fields["notes"]["other"] = "note".into(),
                 2 => fields["date"] = date(booked.day() + 3).into(),
@@ -113,43 +113,43 @@ impl RestClient {
         self.catch_up().await.map(drop)
     }
 
-    fn description(&self, draws: &mut Draws) -> Description {
+    fn description(&self, rng: &mut SeededRng) -> Description {
         let step = self.step;
-        let id = match draws.range(0, 8) {
+        let id = match rng.range(0, 8) {
             0 => format!("2026/{step} (é)"),
             1 => format!("{step}/end/x"),
             _ => format!("sale {step}"),
         };
-        let day = match draws.range(0, 20) {
-            0 => Some(*draws.pick(&[0, DISTANT_DAY])),
-            1..14 => Some(self.day(draws)),
+        let day = match rng.range(0, 20) {
+            0 => Some(*rng.pick(&[0, DISTANT_DAY])),
+            1..14 => Some(self.day(rng)),
             _ => None,
         };
         let notes = [("customer", "Ann"), ("items", "tea, \"scones\"")];
-        let notes = notes.into_iter().filter(|_| draws.chance(0.3));
+        let notes = notes.into_iter().filter(|_| rng.chance(0.3));
         Description {
             id,
             day,
             notes: notes
                 .map(|(name, note)| (name.to_owned(), note.to_owned()))
                 .collect(),
-            text: draws.pick(&["", "Tea", "a \"b\"; c\\d\ne"]).to_string(),
+            text: rng.pick(&["", "Tea", "a \"b\"; c\\d\ne"]).to_string(),
             ends_period: false,
         }
     }
 
     /// Generates postings that balance in each ledger.
-    fn postings(&self, draws: &mut Draws) -> Postings {
+    fn postings(&self, rng: &mut SeededRng) -> Postings {
         let mut postings = Postings::new();
-        let count = draws.range(1, 5);
+        let count = rng.range(1, 5);
         for index in 0.. {
             postings.retain(|_, amount| *amount != 0);
             if index >= count && !postings.is_empty() {
                 break;
             }
-            let debit = self.pick_account(draws, None);
-            let credit = self.pick_account(draws, Some(&debit));
-            let amount = self.amount(draws, &debit) as i128;
+            let debit = self.pick_account(rng, None);
+            let credit = self.pick_account(rng, Some(&debit));
+            let amount = self.amount(rng, &debit) as i128;
             *postings.entry(debit.id).or_default() += amount;
             *postings.entry(credit.id).or_default() -= amount;
         }
@@ -183,12 +183,12 @@ impl RestClient {
     fn record(
         &mut self,
         response: &Response,
-        news: &News,
+        update: &FeedUpdate,
         description: Description,
         postings: &Postings,
         code: u16,
     ) -> Checked {
-        let parts = news.transfers();
+        let parts = update.transfers();
         let transfers = parts.iter().map(|part| Transfer {
             id: number(&part["id"]),
             debit_account_id: number(&part["debit_account_id"]),
@@ -229,26 +229,26 @@ impl RestClient {
             ));
         }
         self.books.transactions.push(transaction);
-        self.check_news(news)
+        self.check_update(update)
     }
 
-    pub(super) async fn reverse(&mut self, draws: &mut Draws) -> Checked {
+    pub(super) async fn reverse(&mut self, rng: &mut SeededRng) -> Checked {
         let (today, margin) = self.today();
-        let endings_only = draws.chance(0.2);
+        let endings_only = rng.chance(0.2);
         let candidates = self
             .books
             .transactions
             .iter()
             .enumerate()
-            .filter(|(_, one)| {
-                let is_ending = one.description.ends_period;
-                let is_safe =
-                    one.day().abs_diff(today) >= margin && !(is_ending && self.may_close_again);
-                is_safe && one.events[0].transfer.amount > 0 && (is_ending || !endings_only)
+            .filter(|(_, transaction)| {
+                let is_ending = transaction.description.ends_period;
+                let is_safe = transaction.day().abs_diff(today) >= margin
+                    && !(is_ending && self.may_close_again);
+                is_safe && transaction.events[0].transfer.amount > 0 && (is_ending || !endings_only)
             });
-        let Some((index, original)) =
-            pick_stable(draws, candidates, |(_, one)| one.events[0].transfer.id)
-        else {
+        let Some((index, original)) = pick_stable(rng, candidates, |(_, transaction)| {
+            transaction.events[0].transfer.id
+        }) else {
             return Ok(());
         };
         let original = original.clone();
@@ -256,12 +256,12 @@ impl RestClient {
         let request = Request::put(&["transactions", id, "reversal"], Value::Null);
         if original.reversed_by.is_none() {
             let response = self.http.send(&request).await?;
-            self.switch_node(draws);
+            self.switch_node(rng);
             self.check_reversal(&response, index, today).await?;
         }
 
         let reversal = self.books.transactions[index].reversed_by.as_ref();
-        let reversal = reversal.filter(|_| original.reversed_by.is_some() || draws.chance(0.3));
+        let reversal = reversal.filter(|_| original.reversed_by.is_some() || rng.chance(0.3));
         let Some(expected) = reversal.and_then(|id| self.books.transaction_json(id)) else {
             return Ok(());
         };
@@ -306,10 +306,10 @@ impl RestClient {
             ends_period: *ends_period,
         };
         self.world.mark("transaction-reversed");
-        let news = self.read_news().await?;
+        let update = self.read_update().await?;
         self.record(
             response,
-            &news,
+            &update,
             description,
             &postings,
             original.events[0].transfer.code,
@@ -319,27 +319,23 @@ impl RestClient {
         response.expect(&Ok(expected))
     }
 
-    pub(super) async fn close(&mut self, draws: &mut Draws) -> Checked {
+    pub(super) async fn close(&mut self, rng: &mut SeededRng) -> Checked {
         let (today, margin) = self.today();
         // The date advances slowly, so that open dates remain for new transactions.
-        let next = self.books.closed_until.unwrap_or(today - 5) + draws.range(0, 3) - 1;
-        let day = if draws.chance(0.2) {
-            self.day(draws)
-        } else {
-            next
-        };
+        let next = self.books.closed_until.unwrap_or(today - 5) + rng.range(0, 3) - 1;
+        let day = if rng.chance(0.2) { self.day(rng) } else { next };
         // Closing would reject the transactions of other workloads.
         if day.abs_diff(today) < margin || self.world.is_shared_by_workloads() {
             return Ok(());
         }
         let is_equity = |account: &&Account| self.books.class(account.id) == Some(Class::Equity);
-        let into = match draws.range(0, 10) {
-            0 => Some(self.pick_account(draws, None)),
+        let into = match rng.range(0, 10) {
+            0 => Some(self.pick_account(rng, None)),
             1 | 2 => None,
             _ => pick_stable(
-                draws,
+                rng,
                 self.books.model.accounts().values().filter(is_equity),
-                |one| one.id,
+                |account| account.id,
             )
             .copied(),
         };
@@ -356,7 +352,7 @@ impl RestClient {
         } else {
             self.predict_limits(&postings)
         };
-        let body = json!({"into": into.map(|into| self.refer_to(draws, into.id))});
+        let body = json!({"into": into.map(|into| self.refer_to(rng, into.id))});
         let response = self
             .http
             .send(&Request::put(&["periods", &date(day)], body))
@@ -404,8 +400,8 @@ impl RestClient {
         postings: &Postings,
     ) -> Checked<String> {
         self.world.mark("closing-entry-booked");
-        let news = self.read_news().await?;
-        let booked_at = news
+        let update = self.read_update().await?;
+        let booked_at = update
             .transfers()
             .first()
             .map_or(0, |first| parse_time(&first["created_at"]));
@@ -429,7 +425,7 @@ impl RestClient {
             notes: BTreeMap::new(),
             ends_period: true,
         };
-        self.record(response, &news, description, postings, 1)?;
+        self.record(response, &update, description, postings, 1)?;
         Ok(id)
     }
 }

@@ -12,7 +12,7 @@ use crate::full::Checked;
 use holdfast_api::ProblemKind::{self, BadRequest, NotFound, WrongStatus};
 use holdfast_ledger::{CreateResult, Transfer, TransferStatus as S};
 use holdfast_ledger_fast_lane::generate::pick_stable;
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use http::Method;
 use serde_json::{Value, json};
 
@@ -36,9 +36,9 @@ pub(super) struct Order {
 }
 
 impl RestClient {
-    pub(super) async fn transfer(&mut self, draws: &mut Draws) -> Checked {
-        let mut order = self.order(draws, 1);
-        if draws.chance(0.1)
+    pub(super) async fn transfer(&mut self, rng: &mut SeededRng) -> Checked {
+        let mut order = self.order(rng, 1);
+        if rng.chance(0.1)
             && self
                 .books
                 .model
@@ -55,12 +55,12 @@ impl RestClient {
             .http
             .send(&Request::put(&["transfers", &id.to_string()], body))
             .await?;
-        self.switch_node(draws);
+        self.switch_node(rng);
 
-        let news = self.read_news().await?;
-        let (first, again) = self.execute(&order, &news.transfers());
+        let update = self.read_update().await?;
+        let (first, again) = self.execute(&order, &update.transfers());
         expect_either(&response, status(first[0].status), status(again[0].status))?;
-        self.check_news(&news)?;
+        self.check_update(&update)?;
         self.sent_transfers.push(order);
         if response.outcome.is_err() {
             return Ok(());
@@ -89,20 +89,20 @@ impl RestClient {
         response.expect(&Ok(without_nulls(expected)))
     }
 
-    pub(super) async fn transfer_batch(&mut self, draws: &mut Draws) -> Checked {
-        let count = draws.range(2, 6);
-        let order = self.order(draws, count);
+    pub(super) async fn transfer_batch(&mut self, rng: &mut SeededRng) -> Checked {
+        let count = rng.range(2, 6);
+        let order = self.order(rng, count);
         let body = json!({"transfers": order.bodies, "all_or_none": order.is_atomic});
         let response = self
             .http
             .send(&Request::new(Method::POST, &["transfers"], body))
             .await?;
-        self.switch_node(draws);
+        self.switch_node(rng);
 
         let exists = |transfer: &Transfer| self.books.model.transfers().contains_key(&transfer.id);
         let is_repeated = order.transfers.iter().all(exists);
-        let news = self.read_news().await?;
-        let (mut first, mut again) = self.execute(&order, &news.transfers());
+        let update = self.read_update().await?;
+        let (mut first, mut again) = self.execute(&order, &update.transfers());
         if order.is_atomic {
             let cause = |results: &Results| {
                 let mut causes = results
@@ -111,16 +111,17 @@ impl RestClient {
                 causes.try_for_each(|result| status(result.status))
             };
             // If a reservation had not expired yet, a later transfer of the batch is the cause.
-            let is_early_rejection = response.outcome.is_err() && news.transfers().is_empty() && {
-                let mut model = self.books.model.clone();
-                let early = model.create_transfers(EARLY, &order.transfers);
-                response.expect_status(cause(&early)).is_ok()
-            };
+            let is_early_rejection =
+                response.outcome.is_err() && update.transfers().is_empty() && {
+                    let mut model = self.books.model.clone();
+                    let early = model.create_transfers(EARLY, &order.transfers);
+                    response.expect_status(cause(&early)).is_ok()
+                };
             if !is_early_rejection {
                 expect_either(&response, cause(&first), cause(&again))?;
             }
             if response.outcome.is_err() {
-                return self.check_news(&news);
+                return self.check_update(&update);
             }
             again
                 .iter_mut()
@@ -148,7 +149,7 @@ impl RestClient {
         });
         response.expect(&Ok(json!({"results": expected.collect::<Vec<_>>()})))?;
         self.sent_transfers.push(order);
-        self.check_news(&news)
+        self.check_update(&update)
     }
 
     /// Executes an order on the model, at the time at which it `created` transfers. Returns its results, and those of a
@@ -158,7 +159,7 @@ impl RestClient {
         let time = created.first().and_then(|first| {
             let index = transfers
                 .iter()
-                .position(|one| one.id == number(&first["id"]))?;
+                .position(|transfer| transfer.id == number(&first["id"]))?;
             Some(parse_time(&first["created_at"]).max(1) + (transfers.len() - 1 - index) as u64)
         });
         let known = self.books.model.events().len();
@@ -196,26 +197,26 @@ impl RestClient {
     }
 
     /// Generates new transfers, or repeats an earlier request.
-    fn order(&self, draws: &mut Draws, count: u64) -> Order {
+    fn order(&self, rng: &mut SeededRng, count: u64) -> Order {
         let earlier = self
             .sent_transfers
             .iter()
             .filter(|order| (order.transfers.len() == 1) == (count == 1));
-        let earlier = pick_stable(draws, earlier, |order| order.transfers[0].id);
-        if let Some(order) = earlier.filter(|_| draws.chance(0.25)) {
+        let earlier = pick_stable(rng, earlier, |order| order.transfers[0].id);
+        if let Some(order) = earlier.filter(|_| rng.chance(0.25)) {
             return order.clone();
         }
 
         let mut order = Order {
             bodies: Vec::new(),
             transfers: Vec::new(),
-            is_atomic: count > 1 && draws.chance(0.5),
+            is_atomic: count > 1 && rng.chance(0.5),
         };
         for index in 1..=count {
-            let resolution = self.resolution(draws);
-            let (mut transfer, mut body) = resolution.unwrap_or_else(|| self.payment(draws));
+            let resolution = self.resolution(rng);
+            let (mut transfer, mut body) = resolution.unwrap_or_else(|| self.payment(rng));
             transfer.id = FIRST_ID + u128::from(self.step) * 10 + u128::from(index);
-            transfer.user_data_128 = *draws.pick(&[0, 0, 3]);
+            transfer.user_data_128 = *rng.pick(&[0, 0, 3]);
             body["id"] = transfer.id.to_string().into();
             body["kind"] = json!(Some(kind(&transfer)).filter(|kind| *kind != "final"));
             body["user_data_128"] = json!(nonzero(transfer.user_data_128));
@@ -228,22 +229,22 @@ impl RestClient {
         order
     }
 
-    fn payment(&self, draws: &mut Draws) -> (Transfer, Value) {
-        let debit = self.pick_account(draws, None);
+    fn payment(&self, rng: &mut SeededRng) -> (Transfer, Value) {
+        let debit = self.pick_account(rng, None);
         let mut transfer = Transfer {
             debit_account_id: debit.id,
-            credit_account_id: self.pick_account(draws, Some(&debit)).id,
-            amount: self.amount(draws, &debit),
+            credit_account_id: self.pick_account(rng, Some(&debit)).id,
+            amount: self.amount(rng, &debit),
             ledger: debit.ledger,
-            code: *draws.pick(&[1, 1, 5]),
-            flags: *draws.pick(&[0, 0, Transfer::PENDING]),
+            code: *rng.pick(&[1, 1, 5]),
+            flags: *rng.pick(&[0, 0, Transfer::PENDING]),
             ..Transfer::default()
         };
-        let mut states_ledger = draws.chance(0.3);
-        match draws.range(0, 40) {
+        let mut states_ledger = rng.chance(0.3);
+        match rng.range(0, 40) {
             0 => transfer.credit_account_id = UNUSED_ID,
             1 => transfer.debit_account_id = UNUSED_ID,
-            2 | 3 => transfer.credit_account_id = self.pick_account(draws, None).id,
+            2 | 3 => transfer.credit_account_id = self.pick_account(rng, None).id,
             4 => transfer.amount = 0,
             5 => (transfer.flags, transfer.timeout) = (0, 1),
             6 => (transfer.ledger, states_ledger) = (1, true),
@@ -252,13 +253,13 @@ impl RestClient {
                 [transfer.debit_account_id, transfer.credit_account_id] = ids;
                 transfer.ledger = super::CURRENCY;
                 transfer.flags = Transfer::PENDING;
-                transfer.timeout = *draws.pick(&[1, 1, 2, 5]);
+                transfer.timeout = *rng.pick(&[1, 1, 2, 5]);
             }
             _ => {}
         }
         let body = json!({
-            "debit_account_id": self.refer_to(draws, transfer.debit_account_id),
-            "credit_account_id": self.refer_to(draws, transfer.credit_account_id),
+            "debit_account_id": self.refer_to(rng, transfer.debit_account_id),
+            "credit_account_id": self.refer_to(rng, transfer.credit_account_id),
             "amount": transfer.amount.to_string(),
             "expires_after": (transfer.timeout != 0).then_some(transfer.timeout),
             "ledger": states_ledger.then_some(transfer.ledger),
@@ -268,34 +269,34 @@ impl RestClient {
     }
 
     /// Sometimes returns a post or a void.
-    fn resolution(&self, draws: &mut Draws) -> Option<(Transfer, Value)> {
+    fn resolution(&self, rng: &mut SeededRng) -> Option<(Transfer, Value)> {
         let model = &self.books.model;
         let id = |transfer: &&Transfer| transfer.id;
         let all = model.transfers().values();
-        let pending = match draws.range(0, 24) {
-            0 => pick_stable(draws, all, id)?,
-            1 | 2 => pick_stable(draws, all.filter(|one| kind(one) == "pending"), id)?,
-            3..10 => pick_stable(draws, model.open_reservations(), id)?,
+        let pending = match rng.range(0, 24) {
+            0 => pick_stable(rng, all, id)?,
+            1 | 2 => pick_stable(rng, all.filter(|transfer| kind(transfer) == "pending"), id)?,
+            3..10 => pick_stable(rng, model.open_reservations(), id)?,
             _ => return None,
         };
 
-        let (flags, whole) = *draws.pick(&[
+        let (flags, full_amount) = *rng.pick(&[
             (Transfer::POST_PENDING_TRANSFER, u128::MAX),
             (Transfer::VOID_PENDING_TRANSFER, 0),
         ]);
         let amounts = [pending.amount, pending.amount / 2, pending.amount + 1];
-        let amount = draws.chance(0.4).then(|| *draws.pick(&amounts));
-        let debit = draws
+        let amount = rng.chance(0.4).then(|| *rng.pick(&amounts));
+        let debit = rng
             .chance(0.2)
-            .then(|| *draws.pick(&[pending.debit_account_id, pending.credit_account_id]));
+            .then(|| *rng.pick(&[pending.debit_account_id, pending.credit_account_id]));
         let transfer = Transfer {
-            pending_id: if draws.chance(0.05) {
+            pending_id: if rng.chance(0.05) {
                 UNUSED_ID
             } else {
                 pending.id
             },
             debit_account_id: debit.unwrap_or(0),
-            amount: amount.unwrap_or(whole),
+            amount: amount.unwrap_or(full_amount),
             flags,
             ..Transfer::default()
         };

@@ -1,11 +1,11 @@
 //! Builds a model web from origins, ordinary pages, and test cases placed among them.
 
 use super::{
-    Certificate, Conduct, Link, Model, Origin, Place,
-    answer::{Behaviour, Reply},
+    Certificate, Conduct, Link, LinkLocation, Model, Origin,
     cases::Case,
+    expected::{Truth, Verdict, normal},
+    response::{Behaviour, Reply},
     text,
-    truth::{Truth, Verdict, normal},
 };
 use rand::Rng;
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
@@ -45,7 +45,7 @@ pub(super) struct Plot {
 pub(super) struct Builder {
     pub(super) rng: ChaCha8Rng,
     pub(super) plots: Vec<Plot>,
-    truth: Truth,
+    expected: Truth,
     links: Vec<Link>,
     names: Names,
 }
@@ -81,7 +81,7 @@ impl Builder {
         Builder {
             rng: ChaCha8Rng::seed_from_u64(seed),
             plots: Vec::new(),
-            truth: Truth::default(),
+            expected: Truth::default(),
             links: Vec::new(),
             names: Names::default(),
         }
@@ -166,15 +166,22 @@ impl Builder {
     }
 
     /// Records a link and the expected verdicts for its target.
-    fn note(&mut self, page: &str, target: &str, place: Place, case: &str, verdicts: &[Verdict]) {
-        self.truth.add(target, case, verdicts);
+    fn note(
+        &mut self,
+        page: &str,
+        target: &str,
+        location: LinkLocation,
+        case: &str,
+        verdicts: &[Verdict],
+    ) {
+        self.expected.add(target, case, verdicts);
         if !verdicts.is_empty() {
             let source = self.names.number(page);
             let target = self.names.number(target);
             self.links.push(Link {
                 source,
                 target,
-                place,
+                place: location,
             });
         }
     }
@@ -187,7 +194,7 @@ impl Builder {
         }
         Model {
             origins: self.plots.into_iter().map(|plot| plot.origin).collect(),
-            truth: self.truth,
+            expected: self.expected,
             links: self.links,
             names: self.names.texts,
         }
@@ -204,15 +211,15 @@ impl Builder {
             let mut body = String::new();
             let rng = &mut self.rng;
             let mut hrefs = vec![
-                (Place::named("link-stylesheet"), sheet(rng)),
-                (Place::named("script-src"), script(rng)),
-                (Place::named("img-src"), picture(rng)),
-                (Place::named("img-src"), picture(rng)),
+                (LinkLocation::named("link-stylesheet"), sheet(rng)),
+                (LinkLocation::named("script-src"), script(rng)),
+                (LinkLocation::named("img-src"), picture(rng)),
+                (LinkLocation::named("img-src"), picture(rng)),
             ];
             // Link the pages as a tree, so that all are reachable.
             let children = [2 * page + 1, 2 * page + 2];
             let children = children.into_iter().filter(|child| *child < pages);
-            hrefs.extend(children.map(|child| (Place::named("a-href"), page_path(child))));
+            hrefs.extend(children.map(|child| (LinkLocation::named("a-href"), page_path(child))));
             while hrefs.len() < links {
                 let mut href = page_path(rng.random_range(0..pages));
                 if rng.random_ratio(1, 8) {
@@ -220,14 +227,14 @@ impl Builder {
                     href = page_path(rng.random_range(0..pages.min(QUOTED)));
                     href += &format!("#s{}", rng.random_range(0..text::SECTIONS));
                 }
-                hrefs.push((Place::named("a-href"), href));
+                hrefs.push((LinkLocation::named("a-href"), href));
             }
-            for (i, (place, href)) in hrefs.into_iter().enumerate() {
+            for (i, (location, href)) in hrefs.into_iter().enumerate() {
                 let target = resolve(&url, &href);
                 let case = if i < 4 { "asset" } else { "page" };
-                self.note(&url, &target, place, case, &[Verdict::Alive]);
+                self.note(&url, &target, location, case, &[Verdict::Alive]);
                 let text = if i < 2 { &mut head } else { &mut body };
-                *text += &place.markup(&href);
+                *text += &location.markup(&href);
                 text.push('\n');
             }
             for insert in &self.plots[plot].inserts[page] {
@@ -325,9 +332,9 @@ impl Builder {
             let other = self.rng.random_range(0..self.plots[to].inserts.len());
             let href = self.url(to, &page_path(other));
             let source = self.url(from, &page_path(page));
-            let place = Place::named("a-href");
-            self.note(&source, &normal(&href), place, "page", &[Verdict::Alive]);
-            self.plots[from].inserts[page].push(place.markup(&href));
+            let location = LinkLocation::named("a-href");
+            self.note(&source, &normal(&href), location, "page", &[Verdict::Alive]);
+            self.plots[from].inserts[page].push(location.markup(&href));
         }
     }
 }
@@ -410,7 +417,7 @@ impl Scene<'_> {
     }
 
     /// Returns the path of the ordinary page that hosts the case.
-    pub(super) fn here(&self) -> String {
+    pub(super) fn host_page(&self) -> String {
         page_path(self.page)
     }
 
@@ -420,15 +427,15 @@ impl Scene<'_> {
     }
 
     /// Adds a link to the ordinary page, and records the expected verdicts for its target.
-    pub(super) fn link(&mut self, place: Place, href: &str, verdicts: &[Verdict]) {
-        self.insert(place.markup(href));
-        let here = self.here();
-        self.expect(&here, place, href, verdicts);
+    pub(super) fn link(&mut self, location: LinkLocation, href: &str, verdicts: &[Verdict]) {
+        self.insert(location.markup(href));
+        let host_page = self.host_page();
+        self.expect(&host_page, location, href, verdicts);
     }
 
     /// Adds a plain `<a>` link; see [`Scene::link`].
     pub(super) fn a(&mut self, href: &str, verdicts: &[Verdict]) {
-        self.link(Place::named("a-href"), href, verdicts);
+        self.link(LinkLocation::named("a-href"), href, verdicts);
     }
 
     /// Adds markup to the ordinary page.
@@ -437,11 +444,17 @@ impl Scene<'_> {
     }
 
     /// Records a link on the page at `path`, resolved against that page.
-    pub(super) fn expect(&mut self, path: &str, place: Place, href: &str, verdicts: &[Verdict]) {
+    pub(super) fn expect(
+        &mut self,
+        path: &str,
+        location: LinkLocation,
+        href: &str,
+        verdicts: &[Verdict],
+    ) {
         let page = self.builder.url(self.plot, path);
         let target = resolve(&page, href);
         let case = self.case;
-        self.builder.note(&page, &target, place, case, verdicts);
+        self.builder.note(&page, &target, location, case, verdicts);
     }
 
     /// Serves a page dedicated to this case and links to it.
@@ -462,7 +475,7 @@ impl Scene<'_> {
     pub(super) fn list_in_sitemap(&mut self, path: &str, verdicts: &[Verdict]) {
         let url = self.url(path);
         self.builder.plots[self.plot].sitemap.push(url.clone());
-        self.expect("/sitemap.xml", Place::Sitemap, &url, verdicts);
+        self.expect("/sitemap.xml", LinkLocation::Sitemap, &url, verdicts);
     }
 
     /// Returns the site's politeness rules.

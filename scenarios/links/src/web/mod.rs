@@ -1,29 +1,30 @@
 //! A model web with known ground truth: hosts, pages, links in every HTML location, and their failure modes.
 //!
 //! A [`Web`] is generated from a seed and is immutable: it has no clock, sockets or state, and maps a [`Request`] to an
-//! [`Answer`]. [`serve`] runs it on a [`Host`](holdfast_host::Host)'s listeners, on loopback or in the simulator, and
+//! [`Reaction`]. [`serve`] runs it on a [`Host`](holdfast_host::Host)'s listeners, on loopback or in the simulator, and
 //! records the requests. [`Truth`] lists the expected findings, with every acceptable verdict where correct checkers
 //! may disagree. [`Conduct`] has the politeness rules.
 //!
 //! Invariants: every target has one expectation, every fault is linked from a page that a crawl reaches, and the same
 //! seed and shape give a byte-identical web.
 
-mod answer;
 mod build;
 mod cases;
-mod place;
+mod expected;
+mod location;
+mod response;
 pub mod serve;
 mod shape;
 mod text;
-mod truth;
 
-pub use answer::{Answer, Body, Fault, Reply, Request};
+pub use crate::compat::web_aliases::*;
 pub use build::resolve;
-pub use place::{DECOYS, PLACES, Place};
+pub use expected::{Expectation, Mismatch, Score, Truth, Verdict, normal};
+pub use location::{DECOYS, LINK_LOCATIONS, LinkLocation};
+pub use response::{Body, Fault, Reaction, Reply, Request};
 pub use shape::{Addresses, StaticShape};
-pub use truth::{Expectation, Mismatch, Score, Truth, Verdict, normal};
 
-use answer::Behaviour;
+use response::Behaviour;
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
@@ -37,7 +38,7 @@ pub struct Web(Arc<Model>);
 
 struct Model {
     origins: Vec<Origin>,
-    truth: Truth,
+    expected: Truth,
     links: Vec<Link>,
     /// The interned URLs that links refer to by index.
     names: Vec<String>,
@@ -153,7 +154,7 @@ pub struct Link {
     source: u32,
     target: u32,
     /// Its location in the page.
-    pub place: Place,
+    pub place: LinkLocation,
 }
 
 impl Web {
@@ -170,7 +171,7 @@ impl Web {
 
     /// Returns the expectations for all targets.
     pub fn truth(&self) -> &Truth {
-        &self.0.truth
+        &self.0.expected
     }
 
     /// Returns the expectations for the targets that one origin's pages link to, and for its decoy links.
@@ -181,30 +182,30 @@ impl Web {
         let decoys = self.truth().iter().filter(|e| e.verdicts.is_empty());
         let ours = decoys.filter(|e| e.target.starts_with(base));
         linked.extend(ours.map(|e| e.target.clone()));
-        self.0.truth.only(&linked)
+        self.0.expected.only(&linked)
     }
 
     /// Returns the source page, target and location of every link.
-    pub fn links(&self) -> impl Iterator<Item = (&str, &str, Place)> {
+    pub fn links(&self) -> impl Iterator<Item = (&str, &str, LinkLocation)> {
         let name = |number: u32| self.0.names[number as usize].as_str();
         let links = self.0.links.iter();
         links.map(move |link| (name(link.source), name(link.target), link.place))
     }
 
     /// Returns the response of `origin` to `request`. This is a pure function.
-    pub fn answer(&self, origin: usize, request: &Request<'_>) -> Answer {
+    pub fn respond(&self, origin: usize, request: &Request<'_>) -> Reaction {
         self.behaviour(origin, request.target, request.path())
-            .answer(request)
+            .respond(request)
     }
 
     /// Returns whether one request for `target` is enough: it does not fail first and succeed later.
     pub fn is_steady(&self, origin: usize, target: &str) -> bool {
         let path = target.split_once('?').map_or(target, |(path, _)| path);
         match self.behaviour(origin, target, path) {
-            Behaviour::Always(Answer::Reply(reply)) => {
+            Behaviour::Always(Reaction::Reply(reply)) => {
                 let status = reply.status.as_u16();
-                let whole = matches!(reply.body, Body::Full(_) | Body::Chunked(_));
-                whole && status < 500 && status != 429
+                let is_complete = matches!(reply.body, Body::Full(_) | Body::Chunked(_));
+                is_complete && status < 500 && status != 429
             }
             Behaviour::ByCoding { .. } | Behaviour::Growing | Behaviour::Trap(_) => true,
             _ => false,

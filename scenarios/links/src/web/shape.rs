@@ -180,7 +180,7 @@ impl Web {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::web::{Answer, Request, Verdict};
+    use crate::web::{Reaction, Request, Verdict};
     use http::{HeaderMap, Method};
     use std::collections::BTreeSet;
 
@@ -192,7 +192,7 @@ mod tests {
         let query = url
             .query()
             .map_or(String::new(), |query| format!("?{query}"));
-        let answer = web.answer(
+        let reaction = web.respond(
             origin,
             &Request {
                 method: &Method::GET,
@@ -201,11 +201,11 @@ mod tests {
                 attempt: 1,
             },
         );
-        answer.status().map(|status| status.as_u16())
+        reaction.status().map(|status| status.as_u16())
     }
 
     #[test]
-    fn the_benchmark_has_the_faults_that_were_asked_for() {
+    fn the_benchmark_has_the_requested_faults() {
         for (faults, slow) in [(100, false), (7, true), (300, true)] {
             let shape = StaticShape {
                 faults,
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn every_page_that_holds_a_link_is_reached_and_answers() {
+    fn every_page_that_holds_a_link_is_reached_and_responds() {
         let web = Web::static_site(9, &StaticShape::for_tests());
         let pages: BTreeSet<&str> = web.origins()[0]
             .pages()
@@ -274,7 +274,7 @@ mod tests {
                 for page in origin.pages() {
                     let path = page.trim_start_matches(origin.base());
                     let target = format!("/{path}");
-                    let answer = web.answer(
+                    let reaction = web.respond(
                         i,
                         &Request {
                             method: &Method::GET,
@@ -283,8 +283,8 @@ mod tests {
                             attempt: 1,
                         },
                     );
-                    assert!(matches!(answer, Answer::Reply(_)), "{page}");
-                    text += &format!("{answer:?}");
+                    assert!(matches!(reaction, Reaction::Reply(_)), "{page}");
+                    text += &format!("{reaction:?}");
                 }
             }
             text

@@ -152,13 +152,13 @@ impl<'a> Expected<'a> {
 
     fn party(&mut self, path: &str, party: &Party) {
         let [street, postcode, region] = party.street;
-        self.group(path, |it| {
-            it.text("Nm", party.name);
-            it.text("PstlAdr/StrtNm", street);
-            it.text("PstlAdr/PstCd", postcode);
-            it.text("PstlAdr/TwnNm", party.town);
-            it.text("PstlAdr/CtrySubDvsn", region);
-            it.leaf("PstlAdr/Ctry", party.country);
+        self.group(path, |expected| {
+            expected.text("Nm", party.name);
+            expected.text("PstlAdr/StrtNm", street);
+            expected.text("PstlAdr/PstCd", postcode);
+            expected.text("PstlAdr/TwnNm", party.town);
+            expected.text("PstlAdr/CtrySubDvsn", region);
+            expected.leaf("PstlAdr/Ctry", party.country);
         });
     }
 
@@ -168,11 +168,18 @@ impl<'a> Expected<'a> {
     }
 
     fn bank(&mut self, path: &str, party: &Party) {
-        self.group(&format!("{path}/FinInstnId"), |it| {
-            it.leaf(if it.is_version_3 { "BIC" } else { "BICFI" }, party.bic);
+        self.group(&format!("{path}/FinInstnId"), |expected| {
+            expected.leaf(
+                if expected.is_version_3 {
+                    "BIC"
+                } else {
+                    "BICFI"
+                },
+                party.bic,
+            );
             if !party.routing.is_empty() {
-                it.leaf("ClrSysMmbId/ClrSysId/Cd", "USABA");
-                it.leaf("ClrSysMmbId/MmbId", party.routing);
+                expected.leaf("ClrSysMmbId/ClrSysId/Cd", "USABA");
+                expected.leaf("ClrSysMmbId/MmbId", party.routing);
             }
         });
     }
@@ -237,10 +244,10 @@ impl<'a> Expected<'a> {
         } else {
             return self.text("RmtInf/Ustrd", reference);
         };
-        self.group("RmtInf/Strd/CdtrRefInf", |it| {
-            it.leaf("Tp/CdOrPrtry/Cd", "SCOR");
-            it.leaf("Tp/Issr", issuer);
-            it.leaf("Ref", structured);
+        self.group("RmtInf/Strd/CdtrRefInf", |expected| {
+            expected.leaf("Tp/CdOrPrtry/Cd", "SCOR");
+            expected.leaf("Tp/Issr", issuer);
+            expected.leaf("Ref", structured);
         });
     }
 
@@ -259,27 +266,27 @@ impl<'a> Expected<'a> {
         } else {
             ("pain.001.001.09", "ReqdExctnDt/Dt")
         };
-        self.document(name, "CstmrCdtTrfInitn", |it| {
-            it.header(attempts);
-            it.leaf("GrpHdr/CtrlSum", &total);
-            it.text("GrpHdr/InitgPty/Nm", rail.account.holder.name);
-            it.group("PmtInf", |it| {
-                it.leaf("PmtInfId", file);
-                it.leaf("PmtMtd", "TRF");
-                it.leaf("BtchBookg", rail.has_batch_booking);
-                it.leaf("NbOfTxs", attempts.len());
-                it.leaf("CtrlSum", &total);
-                it.payment_type(rail.scheme);
-                it.leaf(date_path, date);
-                it.payer(&rail.account.holder);
-                it.charge_bearer(rail.scheme);
+        self.document(name, "CstmrCdtTrfInitn", |expected| {
+            expected.header(attempts);
+            expected.leaf("GrpHdr/CtrlSum", &total);
+            expected.text("GrpHdr/InitgPty/Nm", rail.account.holder.name);
+            expected.group("PmtInf", |expected| {
+                expected.leaf("PmtInfId", file);
+                expected.leaf("PmtMtd", "TRF");
+                expected.leaf("BtchBookg", rail.has_batch_booking);
+                expected.leaf("NbOfTxs", attempts.len());
+                expected.leaf("CtrlSum", &total);
+                expected.payment_type(rail.scheme);
+                expected.leaf(date_path, date);
+                expected.payer(&rail.account.holder);
+                expected.charge_bearer(rail.scheme);
                 for (index, id) in attempts.iter().enumerate() {
-                    it.group("CdtTrfTxInf", |it| {
-                        it.leaf("PmtId/EndToEndId", it.model.end_to_end(*id));
-                        it.uetr(rail.scheme, index);
-                        it.amount("Amt/InstdAmt", &[*id]);
-                        it.bank("CdtrAgt", &it.delivery(*id).1);
-                        it.payee(*id);
+                    expected.group("CdtTrfTxInf", |expected| {
+                        expected.leaf("PmtId/EndToEndId", expected.model.end_to_end(*id));
+                        expected.uetr(rail.scheme, index);
+                        expected.amount("Amt/InstdAmt", &[*id]);
+                        expected.bank("CdtrAgt", &expected.delivery(*id).1);
+                        expected.payee(*id);
                     });
                 }
             });
@@ -287,15 +294,17 @@ impl<'a> Expected<'a> {
     }
 
     fn pacs_008(&mut self, attempts: &[AttemptId]) {
-        self.document("pacs.008.001.08", "FIToFICstmrCdtTrf", |it| {
-            it.header(attempts);
-            if it.model.rail(attempts[0]).scheme.is_sepa() {
-                it.amount("GrpHdr/TtlIntrBkSttlmAmt", attempts);
-                it.leaf("GrpHdr/IntrBkSttlmDt", it.delivery(attempts[0]).2);
+        self.document("pacs.008.001.08", "FIToFICstmrCdtTrf", |expected| {
+            expected.header(attempts);
+            if expected.model.rail(attempts[0]).scheme.is_sepa() {
+                expected.amount("GrpHdr/TtlIntrBkSttlmAmt", attempts);
+                expected.leaf("GrpHdr/IntrBkSttlmDt", expected.delivery(attempts[0]).2);
             }
-            it.leaf("GrpHdr/SttlmInf/SttlmMtd", "CLRG");
+            expected.leaf("GrpHdr/SttlmInf/SttlmMtd", "CLRG");
             for (index, id) in attempts.iter().enumerate() {
-                it.group("CdtTrfTxInf", |it| it.interbank_transfer(index, *id));
+                expected.group("CdtTrfTxInf", |expected| {
+                    expected.interbank_transfer(index, *id)
+                });
             }
         });
     }
@@ -342,42 +351,42 @@ impl<'a> Expected<'a> {
             false => ("09", ""),
         };
 
-        self.document("camt.056.001.08", "FIToFIPmtCxlReq", |it| {
-            it.leaf("Assgnmt/Id", recall);
+        self.document("camt.056.001.08", "FIToFIPmtCxlReq", |expected| {
+            expected.leaf("Assgnmt/Id", recall);
             if is_interbank {
-                it.required_bank("Assgnmt/Assgnr/Agt", payer);
+                expected.required_bank("Assgnmt/Assgnr/Agt", payer);
             } else {
-                it.text("Assgnmt/Assgnr/Pty/Nm", payer.name);
+                expected.text("Assgnmt/Assgnr/Pty/Nm", payer.name);
             }
-            it.required_bank(
+            expected.required_bank(
                 "Assgnmt/Assgne/Agt",
                 if is_interbank { &payee } else { payer },
             );
-            it.created("Assgnmt/CreDtTm");
-            it.group("Undrlyg/TxInf", |it| {
-                it.leaf("CxlId", recall);
-                it.leaf("Case/Id", recall);
-                it.text("Case/Cretr/Pty/Nm", payer.name);
-                it.leaf("OrgnlGrpInf/OrgnlMsgId", file);
-                it.leaf(
+            expected.created("Assgnmt/CreDtTm");
+            expected.group("Undrlyg/TxInf", |expected| {
+                expected.leaf("CxlId", recall);
+                expected.leaf("Case/Id", recall);
+                expected.text("Case/Cretr/Pty/Nm", payer.name);
+                expected.leaf("OrgnlGrpInf/OrgnlMsgId", file);
+                expected.leaf(
                     "OrgnlGrpInf/OrgnlMsgNmId",
                     format!("{}.001.{version}", rail.format),
                 );
-                it.leaf("OrgnlInstrId", interbank_id);
-                it.leaf("OrgnlEndToEndId", &end_to_end);
-                it.leaf("OrgnlTxId", interbank_id);
-                it.leaf("OrgnlUETR", uetr);
-                it.amount("OrgnlIntrBkSttlmAmt", &[id]);
-                it.leaf("OrgnlIntrBkSttlmDt", date);
-                it.text("CxlRsnInf/Orgtr/Nm", payer.name);
-                it.leaf("CxlRsnInf/Rsn/Cd", reason);
-                it.group("OrgnlTxRef", |it| {
-                    it.party("Dbtr/Pty", payer);
-                    it.account("DbtrAcct", payer);
-                    it.bank("DbtrAgt", payer);
-                    it.bank("CdtrAgt", &payee);
-                    it.party("Cdtr/Pty", &payee);
-                    it.account("CdtrAcct", &payee);
+                expected.leaf("OrgnlInstrId", interbank_id);
+                expected.leaf("OrgnlEndToEndId", &end_to_end);
+                expected.leaf("OrgnlTxId", interbank_id);
+                expected.leaf("OrgnlUETR", uetr);
+                expected.amount("OrgnlIntrBkSttlmAmt", &[id]);
+                expected.leaf("OrgnlIntrBkSttlmDt", date);
+                expected.text("CxlRsnInf/Orgtr/Nm", payer.name);
+                expected.leaf("CxlRsnInf/Rsn/Cd", reason);
+                expected.group("OrgnlTxRef", |expected| {
+                    expected.party("Dbtr/Pty", payer);
+                    expected.account("DbtrAcct", payer);
+                    expected.bank("DbtrAgt", payer);
+                    expected.bank("CdtrAgt", &payee);
+                    expected.party("Cdtr/Pty", &payee);
+                    expected.account("CdtrAcct", &payee);
                 });
             });
         });

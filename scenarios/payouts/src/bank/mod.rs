@@ -133,8 +133,9 @@ impl Bank {
                 .transfers
                 .values()
                 .map(|transfer| &transfer.instruction.fields["uetr"]);
-            let is_reused = uetr
-                .is_some_and(|uetr| uetrs[..index].contains(uetr) || earlier.any(|it| it == uetr));
+            let is_reused = uetr.is_some_and(|uetr| {
+                uetrs[..index].contains(uetr) || earlier.any(|other| other == uetr)
+            });
             expect_equal(
                 "file-format",
                 format!("whether the UETR of {fields} is reused"),

@@ -141,7 +141,7 @@ fn check_batch(batch: &[&str], position: usize, bank: &str) -> Checked {
 
     let entries = batch.iter().filter(|record| record.starts_with('6'));
     let traces: Vec<&str> = entries.map(|entry| &entry[79..]).collect();
-    let is_valid = traces.is_sorted_by(|one, next| one < next)
+    let is_valid = traces.is_sorted_by(|previous, next| previous < next)
         && traces.iter().all(|trace| trace.starts_with(bank));
     expect_equal(
         PROPERTY,

@@ -3,9 +3,9 @@
 use super::{Bank, Message, State, nacha, statements::Booking, xml};
 use crate::{
     catalog::{EUR, Scheme},
-    model::{AttemptId, Correction, Fact, Model, News, Status},
+    model::{AttemptId, Correction, Fact, Model, Status, StatusUpdate},
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 
 const FINAL_REJECTIONS: [&str; 6] = ["MS03", "AM04", "RR04", "AC01", "AC04", "AC06"];
 const REROUTING_REJECTIONS: [&str; 6] = ["CNOR", "AB05", "AM14", "TM01", "TM01", "DT01"];
@@ -13,13 +13,13 @@ const REROUTING_REJECTIONS: [&str; 6] = ["CNOR", "AB05", "AM14", "TM01", "TM01",
 const FILE_REJECTIONS: [&str; 3] = ["FF01", "AC03", "TM01"];
 const ISO_RETURNS: [&str; 5] = ["MS02", "MS03", "FOCR", "AC04", "MD07"];
 const ACH_RETURNS: [&str; 7] = ["R23", "R23", "R23", "R02", "R03", "R04", "R16"];
-const ACKNOWLEDGEMENTS: [(&str, News); 6] = [
-    ("RCVD", News::Received),
-    ("ACTC", News::Received),
-    ("PDNG", News::Received),
-    ("ACCP", News::Accepted),
-    ("ACSP", News::Accepted),
-    ("ACWC", News::Accepted),
+const ACKNOWLEDGEMENTS: [(&str, StatusUpdate); 6] = [
+    ("RCVD", StatusUpdate::Received),
+    ("ACTC", StatusUpdate::Received),
+    ("PDNG", StatusUpdate::Received),
+    ("ACCP", StatusUpdate::Accepted),
+    ("ACSP", StatusUpdate::Accepted),
+    ("ACWC", StatusUpdate::Accepted),
 ];
 
 /// A notification of change: its code and data, and the routing number, account and account type that they mean.
@@ -77,38 +77,38 @@ impl Message {
     }
 }
 
-fn code_of(news: News) -> Option<&'static str> {
-    match news {
-        News::Rejected(code) | News::Returned(code) => code,
+fn code_of(update: StatusUpdate) -> Option<&'static str> {
+    match update {
+        StatusUpdate::Rejected(code) | StatusUpdate::Returned(code) => code,
         _ => None,
     }
 }
 
 /// Returns an end-to-end id as the bank writes it, which is sometimes in lower case.
-pub(super) fn echo(model: &Model, draws: &mut Draws, id: AttemptId) -> String {
+pub(super) fn echo(model: &Model, rng: &mut SeededRng, id: AttemptId) -> String {
     let end_to_end = model.end_to_end(id);
-    if draws.chance(0.2) {
+    if rng.chance(0.2) {
         end_to_end.to_lowercase()
     } else {
         end_to_end
     }
 }
 
-fn file_status(draws: &mut Draws, file: &str, status: &str, news: News) -> Message {
-    let text = if draws.chance(0.6) {
-        xml::group_status(file, status, code_of(news), "")
+fn file_status(rng: &mut SeededRng, file: &str, status: &str, update: StatusUpdate) -> Message {
+    let text = if rng.chance(0.6) {
+        xml::group_status(file, status, code_of(update), "")
     } else {
-        xml::batch_status(file, status, code_of(news))
+        xml::batch_status(file, status, code_of(update))
     };
-    Message::new(text, Fact::File(file.to_owned(), news))
+    Message::new(text, Fact::File(file.to_owned(), update))
 }
 
 /// Identifies a transfer in one of the ways that banks do.
-fn original(model: &Model, draws: &mut Draws, id: AttemptId) -> String {
+fn original(model: &Model, rng: &mut SeededRng, id: AttemptId) -> String {
     let order = model.order(id);
     let file = model[id].file().unwrap_or_default();
-    let end_to_end = xml::element("OrgnlEndToEndId", &echo(model, draws, id));
-    match draws.range(0, 4) {
+    let end_to_end = xml::element("OrgnlEndToEndId", &echo(model, rng, id));
+    match rng.range(0, 4) {
         0 if model.in_file(file).len() == 1 => xml::element("OrgnlGrpInf/OrgnlMsgId", file),
         1 => end_to_end + &xml::money("OrgnlIntrBkSttlmAmt", order.amount, order.currency),
         _ => end_to_end,
@@ -117,13 +117,13 @@ fn original(model: &Model, draws: &mut Draws, id: AttemptId) -> String {
 
 fn transfer_status(
     model: &Model,
-    draws: &mut Draws,
+    rng: &mut SeededRng,
     id: AttemptId,
     status: &str,
-    news: News,
+    update: StatusUpdate,
 ) -> Message {
-    let transaction = xml::transaction_status(&original(model, draws, id), status, code_of(news));
-    Message::new(xml::pacs_002(&transaction), Fact::Attempt(id, news))
+    let transaction = xml::transaction_status(&original(model, rng, id), status, code_of(update));
+    Message::new(xml::pacs_002(&transaction), Fact::Attempt(id, update))
 }
 
 impl Bank {
@@ -136,7 +136,7 @@ impl Bank {
     }
 
     /// Decides on some of the pending files and recalls.
-    pub fn process(&mut self, model: &Model, draws: &mut Draws) {
+    pub fn process(&mut self, model: &Model, rng: &mut SeededRng) {
         let pending = self.with_state(State::Pending);
         let mut files: Vec<String> = pending
             .iter()
@@ -144,14 +144,14 @@ impl Bank {
             .collect();
         files.sort();
         files.dedup();
-        draws.shuffle(&mut files);
+        rng.shuffle(&mut files);
         for file in files.iter().take(3) {
             let mut transfers = model.in_file(file);
             transfers.retain(|id| pending.contains(id));
             if model.rail(transfers[0]).scheme.is_ach() {
-                self.pay_ach(model, draws, &transfers);
+                self.pay_ach(model, rng, &transfers);
             } else {
-                self.process_file(model, draws, file, &transfers);
+                self.process_file(model, rng, file, &transfers);
             }
         }
 
@@ -160,34 +160,34 @@ impl Bank {
             .iter()
             .filter(|(_, transfer)| transfer.has_open_recall);
         for id in Vec::from_iter(recalled.map(|(id, _)| *id)) {
-            self.decide_recall(model, draws, id);
+            self.decide_recall(model, rng, id);
         }
     }
 
     fn process_file(
         &mut self,
         model: &Model,
-        draws: &mut Draws,
+        rng: &mut SeededRng,
         file: &str,
         pending: &[AttemptId],
     ) {
-        if draws.chance(0.4) {
-            let (status, news) = *draws.pick(&ACKNOWLEDGEMENTS);
-            self.outgoing.push(file_status(draws, file, status, news));
+        if rng.chance(0.4) {
+            let (status, update) = *rng.pick(&ACKNOWLEDGEMENTS);
+            self.outgoing.push(file_status(rng, file, status, update));
         }
-        if draws.chance(0.08) {
+        if rng.chance(0.08) {
             self.outgoing.push(file_status(
-                draws,
+                rng,
                 file,
                 "RJCT",
-                News::Rejected(Some("DU01")),
+                StatusUpdate::Rejected(Some("DU01")),
             ));
         }
 
         let is_whole = pending.len() == model.in_file(file).len();
-        if is_whole && pending.iter().all(|id| may_reroute(model, *id)) && draws.chance(0.08) {
-            let news = News::Rejected(Some(*draws.pick(&FILE_REJECTIONS)));
-            self.outgoing.push(file_status(draws, file, "RJCT", news));
+        if is_whole && pending.iter().all(|id| may_reroute(model, *id)) && rng.chance(0.08) {
+            let update = StatusUpdate::Rejected(Some(*rng.pick(&FILE_REJECTIONS)));
+            self.outgoing.push(file_status(rng, file, "RJCT", update));
             return pending.iter().for_each(|id| self.close(*id));
         }
 
@@ -195,30 +195,30 @@ impl Bank {
         for id in pending.iter().copied() {
             // The operator has resolved such an attempt as failed by mistake.
             let must_pay = model[id].reports.has_ended_locally;
-            match draws.range(0, 100) {
+            match rng.range(0, 100) {
                 0..8 => continue,
                 8..36 if !must_pay => {
-                    self.reject(model, draws, id);
+                    self.reject(model, rng, id);
                     continue;
                 }
                 36..46 if !must_pay => {
-                    let news = News::Rejected(Some(*draws.pick(&["MS03", "MS03", "AM05"])));
+                    let update = StatusUpdate::Rejected(Some(*rng.pick(&["MS03", "MS03", "AM05"])));
                     self.outgoing
-                        .push(transfer_status(model, draws, id, "RJCT", news));
+                        .push(transfer_status(model, rng, id, "RJCT", update));
                 }
                 _ => {}
             }
             paid.push(id);
         }
         self.pay(model, &paid);
-        self.confirm(model, draws, file, &paid);
+        self.confirm(model, rng, file, &paid);
     }
 
     /// Pays a pending transfer. Returns a report that it was rejected, and one that it was settled.
     pub fn pay_but_reject(
         &mut self,
         model: &Model,
-        draws: &mut Draws,
+        rng: &mut SeededRng,
         id: AttemptId,
     ) -> Option<[Message; 2]> {
         let is_pending = self.with_state(State::Pending).contains(&id);
@@ -227,24 +227,24 @@ impl Bank {
         }
         self.pay(model, &[id]);
         let reports = [
-            ("RJCT", News::Rejected(Some("MS03"))),
-            ("ACSC", News::Settled),
+            ("RJCT", StatusUpdate::Rejected(Some("MS03"))),
+            ("ACSC", StatusUpdate::Settled),
         ];
-        Some(reports.map(|(status, news)| transfer_status(model, draws, id, status, news)))
+        Some(reports.map(|(status, update)| transfer_status(model, rng, id, status, update)))
     }
 
-    fn reject(&mut self, model: &Model, draws: &mut Draws, id: AttemptId) {
-        let codes = if may_reroute(model, id) && draws.chance(0.6) {
+    fn reject(&mut self, model: &Model, rng: &mut SeededRng, id: AttemptId) {
+        let codes = if may_reroute(model, id) && rng.chance(0.6) {
             REROUTING_REJECTIONS
         } else {
             FINAL_REJECTIONS
         };
-        let code = Some(*draws.pick(&codes));
-        let news = News::Rejected(code);
+        let code = Some(*rng.pick(&codes));
+        let update = StatusUpdate::Rejected(code);
         self.close(id);
 
         let file = self.transfers[&id].file.clone();
-        let mut message = transfer_status(model, draws, id, "RJCT", news);
+        let mut message = transfer_status(model, rng, id, "RJCT", update);
         if model.in_file(&file).len() > 1 {
             let original = xml::element("OrgnlEndToEndId", &model.end_to_end(id));
             message.text = xml::group_status(
@@ -253,25 +253,27 @@ impl Bank {
                 None,
                 &xml::transaction_status(&original, "RJCT", code),
             );
-            message.facts.push(Fact::File(file, News::Accepted));
+            message.facts.push(Fact::File(file, StatusUpdate::Accepted));
         }
         self.outgoing.push(message);
     }
 
     /// Reports payments before the statement shows them.
-    fn confirm(&mut self, model: &Model, draws: &mut Draws, file: &str, paid: &[AttemptId]) {
-        if paid.len() == model.in_file(file).len() && draws.chance(0.25) {
+    fn confirm(&mut self, model: &Model, rng: &mut SeededRng, file: &str, paid: &[AttemptId]) {
+        if paid.len() == model.in_file(file).len() && rng.chance(0.25) {
             return self
                 .outgoing
-                .push(file_status(draws, file, "ACSC", News::Settled));
+                .push(file_status(rng, file, "ACSC", StatusUpdate::Settled));
         }
         for id in paid.iter().copied() {
             let is_instant = matches!(model.rail(id).scheme, Scheme::SepaInstant | Scheme::Instant);
-            let message = match draws.range(0, 10) {
-                0..3 if is_instant => transfer_status(model, draws, id, "ACCC", News::Credited),
-                0..5 => transfer_status(model, draws, id, "ACSC", News::Settled),
-                5 => transfer_status(model, draws, id, "ACSP", News::Accepted),
-                6 => super::statements::notification(model, draws, id),
+            let message = match rng.range(0, 10) {
+                0..3 if is_instant => {
+                    transfer_status(model, rng, id, "ACCC", StatusUpdate::Credited)
+                }
+                0..5 => transfer_status(model, rng, id, "ACSC", StatusUpdate::Settled),
+                5 => transfer_status(model, rng, id, "ACSP", StatusUpdate::Accepted),
+                6 => super::statements::notification(model, rng, id),
                 _ => continue,
             };
             self.outgoing.push(message);
@@ -285,17 +287,17 @@ impl Bank {
         }
     }
 
-    fn pay_ach(&mut self, model: &Model, draws: &mut Draws, pending: &[AttemptId]) {
+    fn pay_ach(&mut self, model: &Model, rng: &mut SeededRng, pending: &[AttemptId]) {
         self.pay(model, pending);
         let mut messages = Vec::new();
         for id in pending
             .iter()
             .copied()
-            .filter(|_| draws.chance(0.5))
+            .filter(|_| rng.chance(0.5))
             .collect::<Vec<_>>()
         {
-            let (code, data, routing, account, is_savings) = *draws.pick(&CORRECTIONS);
-            let text = self.ach_response(model, draws, id, code, data);
+            let (code, data, routing, account, is_savings) = *rng.pick(&CORRECTIONS);
+            let text = self.ach_response(model, rng, id, code, data);
             let correction = Correction {
                 account,
                 routing,
@@ -316,7 +318,7 @@ impl Bank {
     fn ach_response(
         &self,
         model: &Model,
-        draws: &mut Draws,
+        rng: &mut SeededRng,
         id: AttemptId,
         code: &str,
         data: &str,
@@ -324,61 +326,61 @@ impl Bank {
         let instruction = &self.transfers[&id].instruction;
         let mut records = instruction.ach_records.clone().expect("it is an ACH entry");
         // Without the id, the account must still be known, which a corrected one may not be.
-        if instruction.fields["account"] == model[id].payee.account && draws.chance(0.5) {
+        if instruction.fields["account"] == model[id].payee.account && rng.chance(0.5) {
             records = nacha::without_id(records);
         }
         nacha::response(&records, code, data)
     }
 
-    fn decide_recall(&mut self, model: &Model, draws: &mut Draws, id: AttemptId) {
+    fn decide_recall(&mut self, model: &Model, rng: &mut SeededRng, id: AttemptId) {
         let transfer = self.transfers.get_mut(&id).expect("it was received");
         transfer.has_open_recall = false;
         let is_granted = transfer.state == State::Paid
             && !model[id].reports.has_ended_locally
-            && draws.chance(0.6);
+            && rng.chance(0.6);
         let (status, state) = if is_granted {
             ("ACCR", "accepted")
         } else {
             ("RJCR", "refused")
         };
-        let text = xml::camt_029(&echo(model, draws, id), status);
+        let text = xml::camt_029(&echo(model, rng, id), status);
         self.outgoing
             .push(Message::new(text, Fact::Recall(id, state)));
         if is_granted {
-            self.return_transfer(model, draws, id, "FOCR");
+            self.return_transfer(model, rng, id, "FOCR");
         }
     }
 
     /// Returns one of the transfers that were paid.
-    pub fn return_any(&mut self, model: &Model, draws: &mut Draws) {
+    pub fn return_any(&mut self, model: &Model, rng: &mut SeededRng) {
         let mut paid = self.with_state(State::Paid);
         paid.retain(|id| !model[*id].reports.has_ended_locally);
         if paid.is_empty() {
             return;
         }
 
-        let id = *draws.pick(&paid);
+        let id = *rng.pick(&paid);
         let codes: &[&str] = if model.rail(id).scheme.is_ach() {
             &ACH_RETURNS
         } else {
             &ISO_RETURNS
         };
-        let code = *draws.pick(codes);
-        self.return_transfer(model, draws, id, code);
+        let code = *rng.pick(codes);
+        self.return_transfer(model, rng, id, code);
     }
 
     fn return_transfer(
         &mut self,
         model: &Model,
-        draws: &mut Draws,
+        rng: &mut SeededRng,
         id: AttemptId,
         code: &'static str,
     ) {
         self.close(id);
         let order = model.order(id);
-        let returned = Fact::Attempt(id, News::Returned(Some(code)));
+        let returned = Fact::Attempt(id, StatusUpdate::Returned(Some(code)));
         if model.rail(id).scheme.is_ach() {
-            let text = self.ach_response(model, draws, id, code, "");
+            let text = self.ach_response(model, rng, id, code, "");
             self.outgoing.push(Message::new(text, returned));
             return self.book(
                 model,
@@ -393,26 +395,26 @@ impl Bank {
 
         let max_charges = order.currency.max_charges(order.amount);
         let deducted =
-            (*draws.pick(&[0, 0, 0, 1, max_charges, max_charges + 1])).min(order.amount - 1);
-        let original = xml::element("OrgnlEndToEndId", &echo(model, draws, id));
+            (*rng.pick(&[0, 0, 0, 1, max_charges, max_charges + 1])).min(order.amount - 1);
+        let original = xml::element("OrgnlEndToEndId", &echo(model, rng, id));
         let text = xml::pacs_004(&original, order.amount - deducted, order.currency, code);
         let fact = if deducted > max_charges {
             Fact::PartialReturn(id)
         } else {
             returned
         };
-        if draws.chance(0.8) {
+        if rng.chance(0.8) {
             self.outgoing.push(Message::new(text, fact));
         }
         self.book(model, id, Booking::Return { id, code, deducted });
     }
 
     /// Returns a response that contradicts a payment that the service knows of, or that matches no payout.
-    pub fn surprise(&self, model: &Model, draws: &mut Draws, number: u32) -> Message {
+    pub fn surprise(&self, model: &Model, rng: &mut SeededRng, number: u32) -> Message {
         let mut settled = self.with_state(State::Paid);
         settled
             .retain(|id| model[*id].status == Status::Settled && !model.rail(*id).scheme.is_ach());
-        if settled.is_empty() || draws.chance(0.1) {
+        if settled.is_empty() || rng.chance(0.1) {
             if number.is_multiple_of(2) {
                 // A bank that cannot parse a file does not know its id.
                 let code = format!("UNREADABLE-{number}-FILE");
@@ -422,10 +424,10 @@ impl Bank {
             return Message::unknown_payment(&format!("OTHER-{number}-A1"));
         }
 
-        let id = *draws.pick(&settled);
-        let news = News::Rejected(Some(*draws.pick(&["TM01", "MS03", "AC04"])));
-        match draws.range(0, 6) {
-            0 => file_status(draws, &self.transfers[&id].file, "RJCT", news),
+        let id = *rng.pick(&settled);
+        let update = StatusUpdate::Rejected(Some(*rng.pick(&["TM01", "MS03", "AC04"])));
+        match rng.range(0, 6) {
+            0 => file_status(rng, &self.transfers[&id].file, "RJCT", update),
             1 => {
                 let end_to_end = model.end_to_end(id);
                 let other_amount =
@@ -434,7 +436,7 @@ impl Bank {
                 let transaction = xml::transaction_status(&original, "RJCT", Some("MS03"));
                 Message::new(xml::pacs_002(&transaction), Fact::Unknown(end_to_end))
             }
-            _ => transfer_status(model, draws, id, "RJCT", news),
+            _ => transfer_status(model, rng, id, "RJCT", update),
         }
     }
 }

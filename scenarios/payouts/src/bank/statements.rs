@@ -11,9 +11,9 @@ use super::{
 use crate::{
     calendar::DAY,
     catalog::Account,
-    model::{AttemptId, Fact, Model, News, Statement, Status},
+    model::{AttemptId, Fact, Model, Statement, Status, StatusUpdate},
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use serde_json::{Value, json};
 
 const OPENING_BALANCE: i64 = 100_000_000;
@@ -38,22 +38,22 @@ pub(super) struct Books {
 }
 
 /// Builds a camt.054 or camt.052 for a payment.
-pub(super) fn notification(model: &Model, draws: &mut Draws, id: AttemptId) -> Message {
+pub(super) fn notification(model: &Model, rng: &mut SeededRng, id: AttemptId) -> Message {
     let account = model.rail(id).account;
     let amount = -model.order(id).amount;
-    let details = xml::details(&echo(model, draws, id), amount, account.currency, None);
+    let details = xml::details(&echo(model, rng, id), amount, account.currency, None);
     let entry = Entry {
         amount,
         details,
         ..Entry::default()
     };
-    let build = if draws.chance(0.5) {
+    let build = if rng.chance(0.5) {
         xml::camt_054
     } else {
         xml::camt_052
     };
     let text = build(&account, &entry.to_xml(account.currency, model.now / DAY));
-    Message::new(text, Fact::Attempt(id, News::Settled))
+    Message::new(text, Fact::Attempt(id, StatusUpdate::Settled))
 }
 
 impl Bank {
@@ -71,7 +71,7 @@ impl Bank {
             .is_some_and(|books| !books.unstated.is_empty())
     }
 
-    pub fn statement(&mut self, model: &Model, draws: &mut Draws, account: Account) -> Message {
+    pub fn statement(&mut self, model: &Model, rng: &mut SeededRng, account: Account) -> Message {
         let books = self.books.entry(account.id).or_default();
         books.statements += 1;
         let opening = OPENING_BALANCE + books.turnover;
@@ -86,7 +86,7 @@ impl Bank {
         };
         let mut writer = Writer {
             model,
-            draws,
+            rng,
             statement,
             entries: Vec::new(),
             booked: Vec::new(),
@@ -116,7 +116,7 @@ impl Bank {
 
 struct Writer<'a> {
     model: &'a Model,
-    draws: &'a mut Draws,
+    rng: &'a mut SeededRng,
     statement: Statement,
     entries: Vec<String>,
     booked: Vec<i64>,
@@ -151,7 +151,7 @@ impl Writer<'_> {
     }
 
     fn details(&mut self, id: AttemptId, amount: i64, code: Option<&str>) -> String {
-        let end_to_end = echo(self.model, self.draws, id);
+        let end_to_end = echo(self.model, self.rng, id);
         xml::details(&end_to_end, amount, self.statement.account.currency, code)
     }
 
@@ -173,9 +173,9 @@ impl Writer<'_> {
         let amount = -paid.iter().map(|id| model.order(*id).amount).sum::<i64>();
         self.statement
             .payments
-            .extend(paid.iter().map(|id| (*id, News::Settled)));
+            .extend(paid.iter().map(|id| (*id, StatusUpdate::Settled)));
 
-        match self.draws.range(0, 3) {
+        match self.rng.range(0, 3) {
             0 | 1
                 if is_ach && is_whole && paid.iter().any(|id| self.has_distinctive_amount(*id)) =>
             {
@@ -228,9 +228,9 @@ impl Writer<'_> {
         let delivery = model[paid[0]].delivery.as_ref().expect("it is in a file");
         let is_recent =
             (0..=1).contains(&(model.now / DAY - delivery.date)) && !model.withdrawn.contains(file);
-        let (companies, people): (Vec<_>, Vec<_>) =
+        let (companies, individuals): (Vec<_>, Vec<_>) =
             paid.iter().partition(|id| model[**id].payee.is_company);
-        let batches = [&companies[..], &people[..]];
+        let batches = [&companies[..], &individuals[..]];
         let is_distinctive =
             |batch: &&[AttemptId]| batch.iter().any(|id| self.has_distinctive_amount(*id));
         let parts = if is_recent && batches.iter().all(is_distinctive) {
@@ -262,7 +262,7 @@ impl Writer<'_> {
         let model = self.model;
         let account = self.statement.account;
         let paid = model.select(|attempt| attempt.status == Status::Settled);
-        let Some(id) = (!paid.is_empty()).then(|| *self.draws.pick(&paid)) else {
+        let Some(id) = (!paid.is_empty()).then(|| *self.rng.pick(&paid)) else {
             return;
         };
         let sign = if model.rail(id).account == account {
@@ -282,7 +282,7 @@ impl Writer<'_> {
     fn debit_one(&mut self, id: AttemptId) {
         let order = self.model.order(id);
         let charges = *self
-            .draws
+            .rng
             .pick(&[0, 0, order.currency.max_charges(order.amount)]);
         let amount = -order.amount - charges;
         let details = self.details(id, amount, None);
@@ -307,7 +307,9 @@ impl Writer<'_> {
             } else {
                 "ACH CREDIT"
             };
-            self.statement.payments.push((id, News::Returned(None)));
+            self.statement
+                .payments
+                .push((id, StatusUpdate::Returned(None)));
             return self.add(
                 Entry {
                     amount,
@@ -328,14 +330,14 @@ impl Writer<'_> {
         }
         self.statement
             .payments
-            .push((id, News::Returned(Some(code))));
+            .push((id, StatusUpdate::Returned(Some(code))));
         self.charge(deducted);
         self.add(entry, None);
     }
 
     fn add_unrelated(&mut self) {
-        let amount = self.draws.range(1, 900) as i64;
-        match self.draws.range(0, 8) {
+        let amount = self.rng.range(1, 900) as i64;
+        match self.rng.range(0, 8) {
             0 => {
                 let account = format!("income:interest:{}", self.statement.account.currency.code);
                 self.add_for_account(

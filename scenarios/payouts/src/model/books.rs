@@ -1,6 +1,6 @@
 //! The ledger's balances. They follow from the attempts' statuses and from the statements, not from a list of entries.
 
-use super::{AttemptId, Model, News, Order, Status};
+use super::{AttemptId, Model, Order, Status, StatusUpdate};
 use crate::catalog::Account;
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ pub(crate) struct Statement {
     pub opening: i64,
     pub closing: i64,
     /// The attempts that it shows as paid or returned.
-    pub payments: Vec<(AttemptId, News)>,
+    pub payments: Vec<(AttemptId, StatusUpdate)>,
     /// The other amounts, each with the ledger account that it debits.
     pub others: Vec<(String, i64)>,
 }
@@ -99,8 +99,8 @@ impl Model {
 
         let mut movements = BTreeMap::new();
         for statement in self.statements.values() {
-            for (_, news) in statement.payments.iter().filter(|(paid, _)| *paid == id) {
-                let sign = if matches!(news, News::Returned(_)) {
+            for (_, update) in statement.payments.iter().filter(|(paid, _)| *paid == id) {
+                let sign = if matches!(update, StatusUpdate::Returned(_)) {
                     1
                 } else {
                     -1

@@ -1,6 +1,6 @@
 //! The check before money leaves, and the work that the service does by itself: reserving, batching and handing over.
 
-use super::{AttemptId, CONFLICT, Delivery, Hold, Model, News, Prediction, Status};
+use super::{AttemptId, CONFLICT, Delivery, Hold, Model, Prediction, Status, StatusUpdate};
 use crate::{
     calendar::{DAY, QUARTER_HOUR},
     catalog::{Party, Rail, Scheme},
@@ -107,11 +107,11 @@ impl Model {
         let attempt = &mut self[id];
         for (hold, applies) in reasons {
             if applies && attempt.approval.holds.insert(hold) {
-                attempt.approval.is_held = true;
+                attempt.approval.is_on_hold = true;
                 attempt.require_approval();
             }
         }
-        attempt.approval.is_held
+        attempt.approval.is_on_hold
     }
 
     /// Does all the work that is due.
@@ -137,7 +137,7 @@ impl Model {
             .select(|attempt| attempt.status.is_at_bank() && attempt.reports.deadline <= self.now)
         {
             if self.rail(id).scheme.is_ach() {
-                self.report(id, News::Settled);
+                self.report(id, StatusUpdate::Settled);
             }
         }
     }
@@ -239,13 +239,13 @@ impl Model {
     fn pay_on_test_rail(&mut self, id: AttemptId) {
         self[id].status = Status::Sent;
         self[id].reports.deadline = self.now + 5 * DAY;
-        let news = match self.order(id).reference.as_deref().unwrap_or_default() {
-            text if text.contains("test-fail") => News::Rejected(None),
-            text if text.contains("test-return") => News::Returned(None),
-            text if text.contains("test-silent") => News::Received,
-            _ => News::Settled,
+        let update = match self.order(id).reference.as_deref().unwrap_or_default() {
+            text if text.contains("test-fail") => StatusUpdate::Rejected(None),
+            text if text.contains("test-return") => StatusUpdate::Returned(None),
+            text if text.contains("test-silent") => StatusUpdate::Received,
+            _ => StatusUpdate::Settled,
         };
-        self.report(id, news);
+        self.report(id, update);
     }
 
     /// Returns the files that have not been handed over or withdrawn.
@@ -258,8 +258,8 @@ impl Model {
     fn deliver_files(&mut self) {
         for file in self.unsent_files() {
             let attempts = self.in_file(&file);
-            if !attempts.iter().any(|id| self[*id].approval.is_held) {
-                self.hand_over_unless_held(&attempts);
+            if !attempts.iter().any(|id| self[*id].approval.is_on_hold) {
+                self.hand_over_unless_on_hold(&attempts);
             }
         }
         // The names of the newest files are not known yet. Each rail has one.
@@ -269,17 +269,17 @@ impl Model {
                     && attempt.file().is_none()
                     && attempt.rail == rail
             });
-            self.hand_over_unless_held(&new);
+            self.hand_over_unless_on_hold(&new);
         }
     }
 
     /// Returns whether the attempts of a file were handed over.
-    fn hand_over_unless_held(&mut self, attempts: &[AttemptId]) -> bool {
-        let held = attempts.iter().filter(|id| self.check(**id)).count();
-        if held == 0 {
+    fn hand_over_unless_on_hold(&mut self, attempts: &[AttemptId]) -> bool {
+        let on_hold = attempts.iter().filter(|id| self.check(**id)).count();
+        if on_hold == 0 {
             self.hand_over(attempts);
         }
-        held == 0
+        on_hold == 0
     }
 
     pub fn hand_over(&mut self, attempts: &[AttemptId]) {
@@ -298,7 +298,7 @@ impl Model {
         let is_waiting = attempts
             .iter()
             .all(|id| self[*id].status == Status::Batched);
-        if self.is_paused || !is_waiting || !self.hand_over_unless_held(&attempts) {
+        if self.is_paused || !is_waiting || !self.hand_over_unless_on_hold(&attempts) {
             return Err(CONFLICT);
         }
         Ok(())
@@ -355,7 +355,7 @@ impl Model {
 impl super::Attempt {
     pub(super) fn require_approval(&mut self) {
         self.approval.missing = self.approval.missing.max(1);
-        self.approval.given.clear();
+        self.approval.approved_by.clear();
         if self.status == Status::Approved {
             self.status = Status::AwaitingApproval;
         }

@@ -9,7 +9,7 @@ mod orders;
 mod reports;
 
 pub(super) use books::{Balances, Statement};
-pub(super) use reports::{Correction, Fact, News};
+pub(super) use reports::{Correction, Fact, StatusUpdate};
 
 use super::{
     calendar::{Slot, date, quarter_hour},
@@ -139,11 +139,11 @@ pub(super) struct Attempt {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Approval {
     pub missing: usize,
-    given: Vec<usize>,
+    approved_by: Vec<usize>,
     /// The user who must not approve.
     maker: Option<usize>,
     rules: Vec<&'static str>,
-    pub is_held: bool,
+    pub is_on_hold: bool,
     /// The reasons for which it was held. An approval waives them.
     holds: BTreeSet<Hold>,
 }
@@ -206,7 +206,7 @@ pub(super) struct Rule {
     pub above: i64,
     pub approvals: usize,
     pub approvers: Vec<usize>,
-    pub refuses: bool,
+    pub rejects: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -328,7 +328,11 @@ impl Model {
 
     fn attempt_view(&self, id: AttemptId) -> Value {
         let attempt = &self[id];
-        let approvers = attempt.approval.given.iter().map(|user| &self.users[*user]);
+        let approvers = attempt
+            .approval
+            .approved_by
+            .iter()
+            .map(|user| &self.users[*user]);
         let mut view = json!({
             "end_to_end": self.end_to_end(id),
             "status": attempt.status.name(),
@@ -344,7 +348,7 @@ impl Model {
         });
         if attempt.status.is_unpaid() {
             view["reason"] = json!({"code": attempt.reports.code});
-        } else if !attempt.approval.is_held
+        } else if !attempt.approval.is_on_hold
             && attempt.reports.dispute.is_none()
             && attempt.reports.recall.is_none()
         {

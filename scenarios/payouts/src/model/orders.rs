@@ -93,7 +93,7 @@ impl Model {
             if rule.currency != order.currency || order.amount <= rule.above {
                 continue;
             }
-            if rule.refuses {
+            if rule.rejects {
                 return Err(CONFLICT);
             }
             attempt.approval.missing = attempt.approval.missing.max(rule.approvals);
@@ -159,7 +159,7 @@ impl Model {
         let Attempt {
             status, approval, ..
         } = &self[id];
-        if approval.given.contains(&user) {
+        if approval.approved_by.contains(&user) {
             return Ok(false);
         }
         if status.is_unpaid() {
@@ -180,13 +180,13 @@ impl Model {
 
         let next = self.rail(id).hours.next(self.now);
         let attempt = &mut self[id];
-        attempt.approval.given.push(user);
+        attempt.approval.approved_by.push(user);
         attempt.approval.missing -= 1;
         if attempt.approval.missing > 0 {
             return Ok(true);
         }
 
-        attempt.approval.is_held = false;
+        attempt.approval.is_on_hold = false;
         if attempt.status == Status::AwaitingApproval {
             attempt.status = Status::Approved;
             if next.departs > attempt.slot.departs {
@@ -212,7 +212,7 @@ impl Model {
         let attempt = &mut self[id];
         attempt.status = status;
         attempt.approval.missing = 0;
-        attempt.approval.is_held = false;
+        attempt.approval.is_on_hold = false;
         attempt.reports.has_ended_locally = true;
         attempt.reports.was_settled = false;
     }

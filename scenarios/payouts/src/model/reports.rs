@@ -13,7 +13,7 @@ const MAX_REROUTINGS: usize = 3;
 
 /// A status of a transfer, with its reason code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum News {
+pub(crate) enum StatusUpdate {
     Received,
     Accepted,
     Settled,
@@ -45,8 +45,8 @@ impl Correction {
 /// The meaning of a part of a bank response.
 #[derive(Clone, Debug)]
 pub(crate) enum Fact {
-    Attempt(AttemptId, News),
-    File(String, News),
+    Attempt(AttemptId, StatusUpdate),
+    File(String, StatusUpdate),
     PartialReturn(AttemptId),
     Correction(AttemptId, Correction),
     Recall(AttemptId, &'static str),
@@ -58,11 +58,11 @@ pub(crate) enum Fact {
 impl Model {
     pub fn read(&mut self, fact: &Fact) {
         match fact {
-            Fact::Attempt(id, news) => self.report(*id, *news),
-            Fact::File(file, news) => self.report_file(file, *news),
+            Fact::Attempt(id, update) => self.report(*id, *update),
+            Fact::File(file, update) => self.report_file(file, *update),
             Fact::PartialReturn(id) => {
                 self.expect_finding(self.end_to_end(*id));
-                self.report(*id, News::Settled);
+                self.report(*id, StatusUpdate::Settled);
             }
             Fact::Correction(id, new) => {
                 let key = self[*id].payee.key();
@@ -70,7 +70,7 @@ impl Model {
                 known.account = new.account.or(known.account);
                 known.routing = new.routing.or(known.routing);
                 known.is_savings = new.is_savings.or(known.is_savings);
-                self.report(*id, News::Received);
+                self.report(*id, StatusUpdate::Received);
             }
             Fact::Recall(id, state) => {
                 if self[*id].reports.recall != Some("accepted") {
@@ -98,8 +98,8 @@ impl Model {
     pub fn describe(&self, facts: &[Fact]) -> String {
         let describe = |fact: &Fact| {
             let kind = match fact {
-                Fact::Attempt(_, news) => format!("{news:?}"),
-                Fact::File(file, news) => format!("{news:?} for file {file}"),
+                Fact::Attempt(_, update) => format!("{update:?}"),
+                Fact::File(file, update) => format!("{update:?} for file {file}"),
                 Fact::PartialReturn(_) => "a partial return".to_owned(),
                 Fact::Correction(_, correction) => format!("{correction:?}"),
                 Fact::Recall(_, state) => format!("recall {state}"),
@@ -123,21 +123,21 @@ impl Model {
         if self.statements.insert(key, statement.clone()).is_some() {
             return;
         }
-        for (id, news) in &statement.payments {
+        for (id, update) in &statement.payments {
             let reports = &mut self[*id].reports;
-            match news {
-                News::Returned(_) => reports.is_credited = true,
+            match update {
+                StatusUpdate::Returned(_) => reports.is_credited = true,
                 _ => reports.is_debited = true,
             }
-            self.report(*id, *news);
+            self.report(*id, *update);
         }
     }
 
-    pub fn report_file(&mut self, file: &str, mut news: News) {
+    pub fn report_file(&mut self, file: &str, mut update: StatusUpdate) {
         let attempts = self.in_file(file);
-        if let News::Rejected(Some(code)) = news {
+        if let StatusUpdate::Rejected(Some(code)) = update {
             if DUPLICATE_CODES.contains(&code) {
-                news = News::Received;
+                update = StatusUpdate::Received;
                 self.expect_finding(file.to_owned());
             } else if attempts.iter().any(|id| self[*id].reports.was_settled) {
                 return self.expect_finding(file.to_owned());
@@ -145,73 +145,81 @@ impl Model {
         }
 
         // The status of a file excludes the transfers that the bank has rejected, unless it has rejected all.
-        let is_for_all =
-            news == News::Settled && attempts.iter().all(|id| self[*id].status.is_unpaid());
+        let is_for_all = update == StatusUpdate::Settled
+            && attempts.iter().all(|id| self[*id].status.is_unpaid());
         for id in attempts {
             if self[id].status < Status::Settled || self[id].reports.has_ended_locally || is_for_all
             {
-                self.report(id, news);
+                self.report(id, update);
             }
         }
     }
 
-    pub(super) fn report(&mut self, id: AttemptId, news: News) {
+    pub(super) fn report(&mut self, id: AttemptId, update: StatusUpdate) {
         let status = self[id].status;
-        if matches!(news, News::Rejected(Some(code)) if DUPLICATE_CODES.contains(&code)) {
+        if matches!(update, StatusUpdate::Rejected(Some(code)) if DUPLICATE_CODES.contains(&code)) {
             if status < Status::Settled {
                 self.expect_finding(self.end_to_end(id));
             }
             return;
         }
 
-        self[id].reports.has_come_back |= matches!(news, News::Returned(_));
-        match (status, news) {
-            (Status::Settled, _) => self.report_on_settled(id, news),
-            _ if status.is_unpaid() => self.report_on_unpaid(id, news),
-            (_, News::Received) => {}
-            (_, News::Accepted) => self[id].status = Status::Accepted,
-            (_, News::Rejected(code)) => {
+        self[id].reports.has_come_back |= matches!(update, StatusUpdate::Returned(_));
+        match (status, update) {
+            (Status::Settled, _) => self.report_on_settled(id, update),
+            _ if status.is_unpaid() => self.report_on_unpaid(id, update),
+            (_, StatusUpdate::Received) => {}
+            (_, StatusUpdate::Accepted) => self[id].status = Status::Accepted,
+            (_, StatusUpdate::Rejected(code)) => {
                 self.end(id, Status::Failed, code);
                 self.reroute(id, code.unwrap_or_default());
             }
-            (_, News::Settled | News::Credited | News::Returned(_)) => {
+            (_, StatusUpdate::Settled | StatusUpdate::Credited | StatusUpdate::Returned(_)) => {
                 self[id].status = Status::Settled;
                 self[id].reports.was_settled = true;
-                self.report_on_settled(id, news);
+                self.report_on_settled(id, update);
             }
         }
     }
 
-    fn report_on_settled(&mut self, id: AttemptId, news: News) {
+    fn report_on_settled(&mut self, id: AttemptId, update: StatusUpdate) {
         let reports = &mut self[id].reports;
-        match news {
-            News::Credited => reports.is_confirmed = true,
-            News::Rejected(_) if reports.is_confirmed => self.expect_finding(self.end_to_end(id)),
-            News::Rejected(code) => {
+        match update {
+            StatusUpdate::Credited => reports.is_confirmed = true,
+            StatusUpdate::Rejected(_) if reports.is_confirmed => {
+                self.expect_finding(self.end_to_end(id))
+            }
+            StatusUpdate::Rejected(code) => {
                 reports.dispute = reports.dispute.or(code);
                 self.block_if_unusable(id, code);
             }
             // A return without a reason of its own confirms the rejection.
-            News::Returned(code) => match reports.dispute.take() {
+            StatusUpdate::Returned(code) => match reports.dispute.take() {
                 Some(rejection) if code.is_none_or(|code| code == rejection) => {
                     reports.code = Some(rejection);
                     self[id].status = Status::Failed;
                 }
                 _ => self.end(id, Status::Returned, code),
             },
-            News::Received | News::Accepted | News::Settled => {}
+            StatusUpdate::Received | StatusUpdate::Accepted | StatusUpdate::Settled => {}
         }
     }
 
-    fn report_on_unpaid(&mut self, id: AttemptId, news: News) {
+    fn report_on_unpaid(&mut self, id: AttemptId, update: StatusUpdate) {
         let reports = &self[id].reports;
-        match news {
-            News::Settled | News::Credited if reports.has_ended_locally => self.settle_late(id),
+        match update {
+            StatusUpdate::Settled | StatusUpdate::Credited if reports.has_ended_locally => {
+                self.settle_late(id)
+            }
             _ if reports.has_ended_locally => self.expect_finding(self.end_to_end(id)),
-            News::Rejected(code) | News::Returned(code) if reports.code.is_none() => {
+            StatusUpdate::Rejected(code) | StatusUpdate::Returned(code)
+                if reports.code.is_none() =>
+            {
                 self.end(id, self[id].status, code)
             }
-            News::Settled | News::Credited if !reports.was_settled && !reports.is_contradicted => {
+            StatusUpdate::Settled | StatusUpdate::Credited
+                if !reports.was_settled && !reports.is_contradicted =>
+            {
                 self.contradict(id)
             }
             _ => {}
@@ -305,13 +313,15 @@ impl Model {
             Status::Settled if is_in_doubt => self.settle_late(id),
             _ if is_in_doubt => reports.has_come_back = true,
             Status::Settled if reports.dispute.take().is_some() => reports.is_confirmed = true,
-            Status::Failed if reports.dispute.is_some() => self.report(id, News::Returned(None)),
+            Status::Failed if reports.dispute.is_some() => {
+                self.report(id, StatusUpdate::Returned(None))
+            }
             _ if outcome == status => {}
-            Status::Settled if status.is_at_bank() => self.report(id, News::Settled),
+            Status::Settled if status.is_at_bank() => self.report(id, StatusUpdate::Settled),
             Status::Failed if status.is_at_bank() => self.end_locally(id, Status::Failed),
             Status::Returned if status.is_at_bank() || status == Status::Settled => {
                 reports.dispute = None;
-                self.report(id, News::Returned(None));
+                self.report(id, StatusUpdate::Returned(None));
             }
             _ => return Err(CONFLICT),
         }

@@ -53,8 +53,10 @@ impl Workload {
     /// Returns the id and the text of an open finding that contains `words`.
     async fn find_finding(&mut self, words: &str) -> Checked<Option<(String, String)>> {
         let findings = self.api.list("/findings?", 500).await?;
-        let found = findings.iter().find(|it| text(&it["text"]).contains(words));
-        Ok(found.map(|it| (it["id"].to_string(), it["text"].to_string())))
+        let found = findings
+            .iter()
+            .find(|finding| text(&finding["text"]).contains(words));
+        Ok(found.map(|finding| (finding["id"].to_string(), finding["text"].to_string())))
     }
 
     /// Waits for a finding, and dismisses it.
@@ -98,7 +100,7 @@ impl Workload {
             alarms.contains(&format!("lists all {findings} findings")),
             items(&status["alarms"])
                 .iter()
-                .any(|it| it["name"] == "payouts-stuck"),
+                .any(|alarm| alarm["name"] == "payouts-stuck"),
             metrics.contains(&format!(
                 "\nholdfast_payouts_waiting{{kind=\"findings\"}} {findings}\n"
             )),

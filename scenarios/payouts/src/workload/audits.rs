@@ -29,7 +29,7 @@ fn ids(listed: &[Value]) -> Vec<&str> {
 
 impl Workload {
     pub(super) async fn audit_one(&mut self) -> Checked {
-        match self.draws.range(0, 11) {
+        match self.rng.range(0, 11) {
             0 => self.audit_listing().await,
             1 => self.audit_files().await,
             2 => self.audit_notices().await,
@@ -59,8 +59,8 @@ impl Workload {
         let model = &self.model;
         let current = |index| &model[model.current(index)];
         let mut expected: Vec<usize> = (0..model.payouts.len()).rev().collect();
-        let sample = (!expected.is_empty()).then(|| current(*self.draws.pick(&expected)));
-        let filter = match (sample, self.draws.range(0, 4)) {
+        let sample = (!expected.is_empty()).then(|| current(*self.rng.pick(&expected)));
+        let filter = match (sample, self.rng.range(0, 4)) {
             (Some(sample), 0) => {
                 expected.retain(|index| current(*index).status == sample.status);
                 format!("?status={}&", sample.status.name())
@@ -84,7 +84,7 @@ impl Workload {
             _ => "?".to_owned(),
         };
 
-        let listed = self.api.list(&filter, self.draws.range(3, 20)).await?;
+        let listed = self.api.list(&filter, self.rng.range(3, 20)).await?;
         let summary = |index: &usize| json!({"id": model.payouts[*index].id, "status": current(*index).status.name()});
         let expected_ids: Vec<&str> = expected
             .iter()
@@ -192,10 +192,10 @@ impl Workload {
             &webhooks.into(),
         )?;
 
-        let answers = self.api.list("/answers?", 50).await?;
-        let readable = answers
+        let responses = self.api.list("/answers?", 50).await?;
+        let readable = responses
             .iter()
-            .filter(|answer| text(&answer["name"]).starts_with("response"));
+            .filter(|response| text(&response["name"]).starts_with("response"));
         let distinct: BTreeSet<&str> = self
             .delivered
             .iter()
@@ -228,8 +228,8 @@ impl Workload {
             )?;
         }
 
-        let answers = self.api.list("/answers?", 50).await?;
-        names.retain(|name| !answers.iter().any(|answer| answer["name"] == *name));
+        let responses = self.api.list("/answers?", 50).await?;
+        names.retain(|name| !responses.iter().any(|response| response["name"] == *name));
         expect_equal(
             "answers-read",
             "files that were moved but not imported",
@@ -270,7 +270,7 @@ impl Workload {
         let Some(first) = listed.first() else {
             return Ok(());
         };
-        let target = if self.draws.chance(0.5) {
+        let target = if self.rng.chance(0.5) {
             first["id"].to_string()
         } else {
             "all".to_owned()
@@ -279,13 +279,13 @@ impl Workload {
             .succeed(post(&format!("/findings/{target}/dismiss")))
             .await?;
         let remaining = self.api.list("/findings?", 500).await?;
-        let kept = listed.iter().filter(|finding| remaining.contains(finding));
+        let retained = listed.iter().filter(|finding| remaining.contains(finding));
         let expected = if target == "all" { 0 } else { listed.len() - 1 };
         expect_equal(
             "findings",
             format!("findings after dismissing {target}"),
             expected,
-            kept.count(),
+            retained.count(),
         )
     }
 
@@ -337,11 +337,11 @@ impl Workload {
             }
         })?;
 
-        let flagged =
-            model.select(|attempt| attempt.approval.is_held || attempt.reports.dispute.is_some());
+        let flagged = model
+            .select(|attempt| attempt.approval.is_on_hold || attempt.reports.dispute.is_some());
         for id in model.select(|_| flagged.len() <= MAX_HOLD_ALARMS) {
             let name = model.end_to_end(id);
-            expect(&format!("\"{name} is held"), model[id].approval.is_held)?;
+            expect(&format!("\"{name} is held"), model[id].approval.is_on_hold)?;
             expect(
                 &format!("\"{name} remains settled"),
                 model[id].reports.dispute.is_some(),
@@ -418,11 +418,11 @@ impl Workload {
             ("/all", &Status::NAMES[..]),
             ("/filtered", &FILTERED_EVENTS),
         ] {
-            let wanted: Vec<&Value> = events
+            let expected: Vec<&Value> = events
                 .iter()
                 .filter(|event| statuses.contains(&text(&event["status"])))
                 .collect();
-            self.await_webhook(path, &wanted).await?;
+            self.await_webhook(path, &expected).await?;
         }
         Ok(())
     }

@@ -20,19 +20,17 @@ const SLOW_UPLOAD: Duration = Duration::from_secs(6);
 
 impl Workload {
     pub(super) async fn process(&mut self) -> Checked {
-        self.bank.process(&self.model, &mut self.draws);
+        self.bank.process(&self.model, &mut self.rng);
         self.deliver_outgoing(0.65).await
     }
 
     pub(super) async fn return_transfer(&mut self) -> Checked {
-        self.bank.return_any(&self.model, &mut self.draws);
+        self.bank.return_any(&self.model, &mut self.rng);
         self.deliver_outgoing(0.65).await
     }
 
     pub(super) async fn surprise(&mut self) -> Checked {
-        let message = self
-            .bank
-            .surprise(&self.model, &mut self.draws, self.number);
+        let message = self.bank.surprise(&self.model, &mut self.rng, self.number);
         self.deliver(message).await
     }
 
@@ -63,7 +61,7 @@ impl Workload {
         expect_fields("answers-read", "an intact return", &expected, &reply)?;
 
         self.model.findings.insert("corrupt: ".to_owned(), true);
-        let account = *self.draws.pick(&self.model.accounts);
+        let account = *self.rng.pick(&self.model.accounts);
         for (defect, content) in corrupt::responses(account, self.model.now / DAY) {
             let response = self
                 .api
@@ -81,12 +79,12 @@ impl Workload {
     /// Writes a statement for each account that has new bookings. `share` of them are delivered at once.
     pub(super) async fn send_statements(&mut self, share: f64) -> Checked {
         for account in self.model.accounts.clone() {
-            if !self.bank.has_unstated_bookings(&account) && !self.draws.chance(0.1) {
+            if !self.bank.has_unstated_bookings(&account) && !self.rng.chance(0.1) {
                 continue;
             }
-            let message = self.bank.statement(&self.model, &mut self.draws, account);
+            let message = self.bank.statement(&self.model, &mut self.rng, account);
             // A line without references could later fit a newer payout too.
-            if !message.assignments.is_empty() || self.draws.chance(share) {
+            if !message.assignments.is_empty() || self.rng.chance(share) {
                 self.deliver(message).await?;
             } else {
                 self.bank.outgoing.push(message);
@@ -98,9 +96,9 @@ impl Workload {
     /// Delivers `share` of the outgoing responses, in a random order.
     pub(super) async fn deliver_outgoing(&mut self, share: f64) -> Checked {
         let mut messages = std::mem::take(&mut self.bank.outgoing);
-        self.draws.shuffle(&mut messages);
+        self.rng.shuffle(&mut messages);
         for message in messages {
-            if self.draws.chance(share) {
+            if self.rng.chance(share) {
                 self.deliver(message).await?;
             } else {
                 self.bank.outgoing.push(message);
@@ -124,7 +122,7 @@ impl Workload {
     pub(super) async fn deliver(&mut self, message: Message) -> Checked {
         self.log(|| format!("the bank reports {}", self.model.describe(&message.facts)));
         let name = format!("response-{}", self.delivered.len());
-        if self.draws.chance(self.inbox_share) {
+        if self.rng.chance(self.inbox_share) {
             self.put_in_inbox(&name, &message.text).await?;
         } else {
             self.api
@@ -150,13 +148,13 @@ impl Workload {
     async fn put_in_inbox(&mut self, name: &str, content: &str) -> Checked {
         self.world.mark("inbox-used");
         let (path, content) = (format!("/in/{name}"), Bytes::from(content.to_owned()));
-        if self.draws.chance(0.08) {
+        if self.rng.chance(0.08) {
             let part = content.slice(..40);
             self.server.lock().dav.files.insert(path.clone(), part);
             self.world.sleep(SLOW_UPLOAD).await;
-            let is_kept = self.server.lock().dav.files.contains_key(&path);
+            let is_present = self.server.lock().dav.files.contains_key(&path);
             let subject = format!("whether {path} stays in place while it is being uploaded");
-            expect_equal("answers-read", subject, true, is_kept)?;
+            expect_equal("answers-read", subject, true, is_present)?;
         }
         self.server.lock().dav.files.insert(path, content);
         self.await_file(name, "/in/read/").await
@@ -164,8 +162,8 @@ impl Workload {
 
     /// Waits until the service has moved a file of the inbox to `directory`.
     pub(super) async fn await_file(&mut self, name: &str, directory: &str) -> Checked {
-        let has_moved = |it: &Workload| {
-            let files = &it.server.lock().dav.files;
+        let has_moved = |workload: &Workload| {
+            let files = &workload.server.lock().dav.files;
             let path = files.keys().find(|path| path.ends_with(name));
             path.is_some_and(|path| path.starts_with(directory))
         };
@@ -192,7 +190,7 @@ impl Workload {
             let assign = |body| request(Method::POST, &target, body);
             let mirror =
                 json!({"ledger_account": format!("assets:bank:{}", text(&line["account"]))});
-            if self.draws.chance(0.2) {
+            if self.rng.chance(0.2) {
                 self.api
                     .expect(
                         0,
@@ -202,7 +200,7 @@ impl Workload {
                     .await?;
             }
             self.api.succeed(assign(assignment)).await?;
-            if self.draws.chance(0.3) {
+            if self.rng.chance(0.3) {
                 self.api
                     .expect(0, assign(assignment), &Prediction::<()>::Err(CONFLICT))
                     .await?;

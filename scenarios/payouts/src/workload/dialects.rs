@@ -66,7 +66,8 @@ impl Workload {
         }
 
         // ACH settles at its deadline, even if that is the only thing to happen.
-        let is_open = |it: &Attempt| it.rail == "ach-plain" && it.status.is_at_bank();
+        let is_open =
+            |attempt: &Attempt| attempt.rail == "ach-plain" && attempt.status.is_at_bank();
         if let Some(id) = self.model.select(is_open).pop() {
             let deadline = self.model[id].reports.deadline;
             for time in [deadline - QUARTER_HOUR, deadline] {

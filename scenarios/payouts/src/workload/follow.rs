@@ -30,18 +30,18 @@ impl Workload {
         self.perform_all(&[Step::Approve, Step::SendNow]).await?;
 
         let id = self.model.current(payout);
-        if self.draws.chance(0.6)
+        if self.rng.chance(0.6)
             && let Some([rejection, confirmation]) =
-                self.bank.pay_but_reject(&self.model, &mut self.draws, id)
+                self.bank.pay_but_reject(&self.model, &mut self.rng, id)
         {
             self.deliver(rejection).await?;
             let steps = [Step::Retry, Step::Approve, Step::SendNow];
-            let count = self.draws.range(1, 4) as usize;
+            let count = self.rng.range(1, 4) as usize;
             self.perform_all(&steps[..count]).await?;
             self.deliver(confirmation).await?;
             self.perform_all(&[Step::Resolve]).await?;
         }
-        let follow_ups = [(); 5].map(|()| *self.draws.pick(&FOLLOW_UPS));
+        let follow_ups = [(); 5].map(|()| *self.rng.pick(&FOLLOW_UPS));
         self.perform_all(&follow_ups).await?;
         self.followed = None;
         Ok(())

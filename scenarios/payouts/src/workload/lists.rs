@@ -77,7 +77,7 @@ impl Workload {
         } else {
             &US_PAYEES[..1]
         };
-        let reference = if self.draws.chance(0.5) {
+        let reference = if self.rng.chance(0.5) {
             "Wage"
         } else {
             "Wage 2026"
@@ -88,10 +88,10 @@ impl Workload {
                 .as_ref()
                 .map(|_| format!("Row-{}-{position}", self.number)),
             // Rows without an id must differ.
-            amount: self.draws.range(1, 300) as i64 * 1_000
+            amount: self.rng.range(1, 300) as i64 * 1_000
                 + i64::from(self.number) * 5
                 + position as i64,
-            payee: *self.draws.pick(payees),
+            payee: *self.rng.pick(payees),
             reference: Some(reference.to_owned()),
             ..template.clone()
         }
@@ -104,7 +104,7 @@ impl Workload {
         }
 
         let mut template = self.draw_order(&rail);
-        template.id = self.draws.chance(0.4).then(String::new);
+        template.id = self.rng.chance(0.4).then(String::new);
         template.payee = if rail.scheme.is_ach() {
             US_PAYEES[0]
         } else {
@@ -113,12 +113,12 @@ impl Workload {
         template.recipient = None;
         template.arrive_by = None;
         template.on = template.on.filter(|day| *day >= self.model.now / DAY);
-        template.run = self.draws.chance(0.3).then(|| "first".to_owned());
-        let count = self.draws.range(1, 5);
+        template.run = self.rng.chance(0.3).then(|| "first".to_owned());
+        let count = self.rng.range(1, 5);
         let rows = (0..count)
             .map(|position| self.draw_row(&template, position))
             .collect();
-        let mode = if self.draws.chance(0.15) {
+        let mode = if self.rng.chance(0.15) {
             Mode::DryRun
         } else {
             Mode::Normal
@@ -131,16 +131,14 @@ impl Workload {
         let Some(List { mut rows, .. }) = self.pick(&self.model.lists.clone()) else {
             return Ok(());
         };
-        match self.draws.range(0, 4) {
+        match self.rng.range(0, 4) {
             0 => rows
                 .iter_mut()
                 .for_each(|row| row.run = Some(format!("run{}", self.number))),
             1 | 2 => rows.push(self.draw_row(&rows[0], 0)),
             _ => {}
         }
-        let mode = *self
-            .draws
-            .pick(&[Mode::Normal, Mode::Normal, Mode::OnlyNew]);
+        let mode = *self.rng.pick(&[Mode::Normal, Mode::Normal, Mode::OnlyNew]);
         self.import(rows, mode).await
     }
 
@@ -241,14 +239,14 @@ impl Workload {
             return Ok(());
         };
         let user = self.user();
-        let is_approval = self.draws.chance(0.65);
+        let is_approval = self.rng.chance(0.65);
         let mut results = Vec::new();
         for index in self.members(list) {
             let id = self.model.current(index);
             self.verified[index] = None;
             results.push(if !is_approval {
                 self.model.cancel(id)
-            } else if self.model[id].approval.is_held {
+            } else if self.model[id].approval.is_on_hold {
                 Err(CONFLICT)
             } else {
                 self.model.approve(id, user)
@@ -256,8 +254,8 @@ impl Workload {
         }
 
         let done = results.iter().filter(|result| **result == Ok(true)).count();
-        let refused = results.iter().filter(|result| result.is_err()).count();
-        let predicted = match (results.len(), done, refused) {
+        let rejected = results.iter().filter(|result| result.is_err()).count();
+        let predicted = match (results.len(), done, rejected) {
             (0, ..) => Err(ProblemKind::NotFound),
             (_, 0, 1..) => Err(CONFLICT),
             _ => Ok(()),
@@ -277,7 +275,7 @@ impl Workload {
         if predicted.is_err() {
             return Ok(());
         }
-        let expected = json!({"done": done, "refused": refused});
+        let expected = json!({"done": done, "refused": rejected});
         expect_fields("response", verb, &expected, &response.json())?;
         text_output::check_list_change(&response.json())
     }

@@ -25,7 +25,7 @@ use super::{
 };
 use holdfast_harness::{cluster, expect::Checked};
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
 };
 use std::time::Duration;
@@ -117,7 +117,7 @@ pub(super) struct Workload {
     bank: Bank,
     model: Model,
     /// The random stream and the number of the current step.
-    draws: Draws,
+    rng: SeededRng,
     number: u32,
     /// The payout that all operations are about, while a step follows it.
     followed: Option<usize>,
@@ -138,7 +138,7 @@ pub(super) struct Workload {
 impl Workload {
     pub fn new(world: World, api: Api, server: BankServer) -> Workload {
         Workload {
-            draws: Draws::new(world.plan().seed, Domain::Workload, SETUP),
+            rng: SeededRng::new(world.plan().seed, Domain::Workload, SETUP),
             world,
             api,
             server,
@@ -163,7 +163,7 @@ impl Workload {
     pub async fn run(&mut self) -> Checked {
         let mut menu = Vec::new();
         for (step, weight, share) in STEPS {
-            if self.draws.chance(share) {
+            if self.rng.chance(share) {
                 menu.extend(std::iter::repeat_n(step, weight));
             }
         }
@@ -172,18 +172,18 @@ impl Workload {
         let end = self.world.horizon().max(self.world.now()) + OVERTIME;
         let mut steps = self.world.steps(20..200).until(end);
         while steps.number() < MAX_STEPS
-            && let Some(draws) = steps.next().await
+            && let Some(rng) = steps.next().await
         {
-            self.draws = draws;
+            self.rng = rng;
             self.number = steps.number();
             self.api.switch_nodes();
-            let step = *self.draws.pick(&menu);
+            let step = *self.rng.pick(&menu);
             Box::pin(self.perform(step)).await?;
             self.sync().await?;
         }
         drop(steps);
 
-        self.draws = Draws::new(self.world.plan().seed, Domain::Workload, SETUP + 1);
+        self.rng = SeededRng::new(self.world.plan().seed, Domain::Workload, SETUP + 1);
         self.number = MAX_STEPS + 1;
         cluster::settle(&self.world).await;
         Box::pin(self.finish()).await
@@ -257,17 +257,17 @@ impl Workload {
     }
 
     fn user(&mut self) -> usize {
-        self.draws.range(0, USERS as u64) as usize
+        self.rng.range(0, USERS as u64) as usize
     }
 
     fn pick<T: Clone>(&mut self, choices: &[T]) -> Option<T> {
-        (!choices.is_empty()).then(|| self.draws.pick(choices).clone())
+        (!choices.is_empty()).then(|| self.rng.pick(choices).clone())
     }
 
     /// Picks the current attempt of a payout: mostly one for which an operation is meant, and sometimes any.
     fn pick_payout(&mut self, is_suitable: impl Fn(&Attempt) -> bool) -> Option<AttemptId> {
         let mut candidates = self.model.select(is_suitable);
-        if self.draws.chance(0.2) {
+        if self.rng.chance(0.2) {
             candidates = self.model.select(|_| true);
         }
         candidates.retain(|id| self.followed.is_none_or(|payout| payout == id.0));

@@ -49,7 +49,7 @@ fn create_request(order: &Order) -> Call {
 impl Workload {
     pub(super) fn pick_rail(&mut self) -> Rail {
         let rails: Vec<&Rail> = self.model.rails.values().collect();
-        (*self.draws.pick(&rails)).clone()
+        (*self.rng.pick(&rails)).clone()
     }
 
     /// Picks a payee that the rail can mostly reach.
@@ -57,16 +57,16 @@ impl Workload {
         let all = [&EEA_PAYEES[..], &FOREIGN_PAYEES, &US_PAYEES].concat();
         let mut reachable = all.clone();
         reachable.retain(|payee| rail.can_pay(payee, 1));
-        if reachable.is_empty() || self.draws.chance(0.1) {
+        if reachable.is_empty() || self.rng.chance(0.1) {
             reachable = all;
         }
 
         let mut corrected = reachable.clone();
         corrected.retain(|payee| self.model.corrected(*payee) != *payee);
-        if !corrected.is_empty() && self.draws.chance(0.5) {
+        if !corrected.is_empty() && self.rng.chance(0.5) {
             reachable = corrected;
         }
-        *self.draws.pick(&reachable)
+        *self.rng.pick(&reachable)
     }
 
     /// Draws an amount, often at a limit or just above it.
@@ -80,15 +80,15 @@ impl Workload {
         limits.extend(rail.daily_limit);
         limits.extend(rail.daily_limit.map(|limit| limit / 2));
         limits.extend([1, rail.max_amount]);
-        if self.draws.chance(0.3) {
-            return (*self.draws.pick(&limits) + self.draws.range(0, 2) as i64).max(1);
+        if self.rng.chance(0.3) {
+            return (*self.rng.pick(&limits) + self.rng.range(0, 2) as i64).max(1);
         }
-        self.draws.range(100, 400_000) as i64
+        self.rng.range(100, 400_000) as i64
     }
 
     fn draw_id(&mut self) -> Option<String> {
         let number = self.number;
-        Some(match self.draws.range(0, 10) {
+        Some(match self.rng.range(0, 10) {
             0 => return None,
             1 => format!("Order {number}/a"),
             2 => format!("Long-{number:026}"),
@@ -100,20 +100,17 @@ impl Workload {
 
     fn draw_reference(&mut self, rail: &Rail, payee: &Party) -> Option<String> {
         let number = self.number;
-        Some(match self.draws.range(0, 12) {
+        Some(match self.rng.range(0, 12) {
             0..7 if rail.scheme == Scheme::Test => {
-                (*self
-                    .draws
-                    .pick(&["test-fail", "test-return", "test-silent"]))
-                .to_owned()
+                (*self.rng.pick(&["test-fail", "test-return", "test-silent"])).to_owned()
             }
             0 => return None,
             1 | 2 => "Rent".to_owned(),
             3 => format!("Flat {number:03}"),
             4 => "RF18539007547034".to_owned(),
-            5 => "x".repeat(*self.draws.pick(&[80, 81, 140])),
+            5 => "x".repeat(*self.rng.pick(&[80, 81, 140])),
             7..11 if payee.iban_country() == Some("BE") => (*self
-                .draws
+                .rng
                 .pick(&[BELGIAN_REFERENCE[0], "+++090/9337/55494+++"]))
             .to_owned(),
             _ => format!("Invoice {number:04}"),
@@ -132,39 +129,38 @@ impl Workload {
             recipient: None,
             reference: self.draw_reference(rail, &payee),
             source: None,
-            rail: (rail.scheme == Scheme::Test || self.draws.chance(0.25)).then_some(rail.id),
-            is_fastest: self.draws.chance(0.4),
+            rail: (rail.scheme == Scheme::Test || self.rng.chance(0.25)).then_some(rail.id),
+            is_fastest: self.rng.chance(0.4),
             on: self
-                .draws
+                .rng
                 .chance(0.15)
-                .then(|| today - 1 + self.draws.range(0, 8) as i64),
+                .then(|| today - 1 + self.rng.range(0, 8) as i64),
             arrive_by: self
-                .draws
+                .rng
                 .chance(0.1)
-                .then(|| today + self.draws.range(0, 4) as i64),
+                .then(|| today + self.rng.range(0, 4) as i64),
             list: None,
             run: None,
         };
 
-        let recipient = *self.draws.pick(&RECIPIENTS);
+        let recipient = *self.rng.pick(&RECIPIENTS);
         let is_reachable = self
             .model
             .recipients
             .get(recipient)
             .is_some_and(|payee| rail.can_pay(payee, 1));
         order.recipient = self
-            .draws
+            .rng
             .chance(if is_reachable { 0.5 } else { 0.03 })
             .then_some(recipient);
 
         let source = limited_source(currency);
-        match self.draws.range(0, 30) {
+        match self.rng.range(0, 30) {
             0 => order.source = Some("liabilities:unknown".to_owned()),
             1 => order.source = self.model.funds.keys().next().cloned(),
             2 | 3 => {
-                order.amount = (self.model.available(&source) - rail.fee
-                    + self.draws.range(0, 2) as i64)
-                    .max(1);
+                order.amount =
+                    (self.model.available(&source) - rail.fee + self.rng.range(0, 2) as i64).max(1);
                 order.source = Some(source);
             }
             4..8 => order.source = Some(source),
@@ -193,15 +189,15 @@ impl Workload {
             run: None,
             ..self.model.order(id).clone()
         };
-        match self.draws.range(0, 6) {
+        match self.rng.range(0, 6) {
             0 => {
                 order.reference = order
                     .reference
                     .map(|text| text.replace("Invoice ", "INVOICE-"))
             }
             1 => order.amount += 1,
-            2 => order.payee = *self.draws.pick(&EEA_PAYEES),
-            3 | 4 => order.on = Some(self.model[id].slot.arrives + self.draws.range(3, 6) as i64),
+            2 => order.payee = *self.rng.pick(&EEA_PAYEES),
+            3 | 4 => order.on = Some(self.model[id].slot.arrives + self.rng.range(3, 6) as i64),
             _ => {}
         }
         self.create(order).await
@@ -261,7 +257,7 @@ impl Workload {
         };
 
         let mut order = original.clone();
-        match self.draws.range(0, 10) {
+        match self.rng.range(0, 10) {
             0 => order.amount += 1,
             1 => order.reference = Some("Another".to_owned()),
             2 => order.source = Some("liabilities:another".to_owned()),

@@ -24,7 +24,7 @@ impl Workload {
     /// Returns the target of an operation on a payout, which is compared afterwards even if it must not change.
     fn target(&mut self, id: AttemptId, operation: &str) -> String {
         self.verified[id.0] = None;
-        let name = if self.draws.chance(0.2) {
+        let name = if self.rng.chance(0.2) {
             self.model.end_to_end(id)
         } else {
             escape(&self.model.payouts[id.0].id)
@@ -36,7 +36,7 @@ impl Workload {
         let Some(id) = self.pick_payout(|attempt| attempt.approval.missing > 0) else {
             return Ok(());
         };
-        for _ in 0..self.draws.range(1, 3) {
+        for _ in 0..self.rng.range(1, 3) {
             // The payment would have to be booked by hand.
             if self.model[id].status == Status::Batched && !self.model[id].is_reserved {
                 break;
@@ -74,13 +74,13 @@ impl Workload {
 
         // A source that does not exist fails every attempt, up to the limit.
         let is_hopeless = self.model.order(id).source.as_deref() == Some("liabilities:unknown");
-        let rounds = if is_hopeless && self.draws.chance(0.2) {
+        let rounds = if is_hopeless && self.rng.chance(0.2) {
             15
         } else {
             1
         };
         let user = self.user();
-        let rail = self.draws.chance(0.2).then(|| self.pick_rail().id);
+        let rail = self.rng.chance(0.2).then(|| self.pick_rail().id);
         let operation = rail.map_or("retry".to_owned(), |rail| format!("retry?rail={rail}"));
         for _ in 0..rounds {
             let call = post(&self.target(id, &operation));
@@ -101,7 +101,7 @@ impl Workload {
     }
 
     pub(super) async fn recall_attempt(&mut self, id: AttemptId) -> Checked {
-        let (reason, code) = *self.draws.pick(&RECALL_REASONS);
+        let (reason, code) = *self.rng.pick(&RECALL_REASONS);
         let call = request(
             Method::POST,
             &self.target(id, "recall"),
@@ -112,7 +112,7 @@ impl Workload {
     }
 
     pub(super) async fn send_now(&mut self) -> Checked {
-        let rail = self.draws.chance(0.3).then(|| self.pick_rail().id);
+        let rail = self.rng.chance(0.3).then(|| self.pick_rail().id);
         self.send_rail(rail).await
     }
 
@@ -139,13 +139,13 @@ impl Workload {
             |attempt: &Attempt| attempt.is_in_doubt() || attempt.reports.dispute.is_some();
         let contested = self
             .pick(&self.model.select(is_contested))
-            .filter(|_| self.draws.chance(0.7));
+            .filter(|_| self.rng.chance(0.7));
         let Some(id) =
             contested.or_else(|| self.pick_payout(|attempt| attempt.status.is_at_bank()))
         else {
             return Ok(());
         };
-        let outcome = *self.draws.pick(&[
+        let outcome = *self.rng.pick(&[
             Status::Settled,
             Status::Failed,
             Status::Failed,
@@ -160,7 +160,7 @@ impl Workload {
                 return Ok(());
             }
             // Otherwise the bank breaks its promise and pays later.
-            if !can_settle_late || self.draws.chance(0.3) {
+            if !can_settle_late || self.rng.chance(0.3) {
                 self.bank.close(id);
             }
         }

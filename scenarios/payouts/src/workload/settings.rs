@@ -33,34 +33,34 @@ impl Workload {
     }
 
     pub(super) async fn change_rule(&mut self) -> Checked {
-        let id = *self.draws.pick(&["large", "larger", "largest"]);
+        let id = *self.rng.pick(&["large", "larger", "largest"]);
         let target = format!("/rules/{id}");
-        if self.draws.chance(0.15) {
+        if self.rng.chance(0.15) {
             let removed = self.model.rules.remove(id);
             return self.delete_record(&target, removed).await;
         }
 
-        let excluded = self.draws.chance(0.35).then(|| self.user());
-        let refuses = self.draws.chance(0.15);
+        let excluded = self.rng.chance(0.35).then(|| self.user());
+        let rejects = self.rng.chance(0.15);
         let rule = Rule {
             currency: self.pick_rail().account.currency,
-            above: if refuses {
+            above: if rejects {
                 350_000
             } else {
-                *self.draws.pick(&[50_000, 150_000, 250_000])
+                *self.rng.pick(&[50_000, 150_000, 250_000])
             },
-            approvals: self.draws.range(1, 3) as usize,
+            approvals: self.rng.range(1, 3) as usize,
             approvers: (0..USERS)
                 .filter(|user| excluded.is_some_and(|excluded| excluded != *user))
                 .collect(),
-            refuses,
+            rejects,
         };
         let fields = json!({
             "currency": rule.currency.code,
             "above": rule.currency.format(rule.above),
             "approvals": rule.approvals,
             "approvers": Vec::from_iter(rule.approvers.iter().map(|user| &self.model.users[*user])),
-            "refuse": rule.refuses,
+            "refuse": rule.rejects,
         });
         self.model.rules.insert(id, rule);
         let reply = self.api.succeed(patch(&target, &fields)).await?;
@@ -80,10 +80,10 @@ impl Workload {
             .iter()
             .filter_map(|id| self.model.order(*id).recipient)
             .collect();
-        ids.push(*self.draws.pick(&RECIPIENTS));
-        let id = *self.draws.pick(&ids);
+        ids.push(*self.rng.pick(&RECIPIENTS));
+        let id = *self.rng.pick(&ids);
         let target = format!("/recipients/{id}");
-        if self.draws.chance(0.15) {
+        if self.rng.chance(0.15) {
             let removed = self.model.recipients.remove(id);
             return self.delete_record(&target, removed).await;
         }
@@ -103,9 +103,9 @@ impl Workload {
     }
 
     pub(super) fn vary_price_or_limit(&mut self, rail: &mut Rail, fields: &mut Value) {
-        let (name, amount) = match self.draws.range(0, 6) {
+        let (name, amount) = match self.rng.range(0, 6) {
             0 | 1 => {
-                rail.cost = *self.draws.pick(&[0, 10, 25]);
+                rail.cost = *self.rng.pick(&[0, 10, 25]);
                 ("cost", rail.cost)
             }
             2 => {
@@ -115,12 +115,10 @@ impl Workload {
             // Elsewhere, the order in which payouts use up the limit depends on seconds.
             3 | 4 if rail.hours.is_batched => (
                 "daily_limit",
-                *rail
-                    .daily_limit
-                    .insert(*self.draws.pick(&[400_000, 600_000])),
+                *rail.daily_limit.insert(*self.rng.pick(&[400_000, 600_000])),
             ),
             _ => {
-                rail.fee = *self.draws.pick(&[1, 50, 75]);
+                rail.fee = *self.rng.pick(&[1, 50, 75]);
                 ("fee", rail.fee)
             }
         };
@@ -140,11 +138,11 @@ impl Workload {
             .model
             .select(|attempt| attempt.rail == rail.id)
             .is_empty();
-        if is_used && self.draws.chance(0.2) {
+        if is_used && self.rng.chance(0.2) {
             return self.expect_rejection(0, delete(&target), CONFLICT).await;
         }
 
-        rail.is_enabled = !rail.is_enabled || self.draws.chance(0.6);
+        rail.is_enabled = !rail.is_enabled || self.rng.chance(0.6);
         let mut fields = json!({"enabled": rail.is_enabled});
         self.vary_price_or_limit(&mut rail, &mut fields);
         let id = rail.id;
@@ -179,7 +177,7 @@ impl Workload {
     }
 
     pub(super) async fn send_invalid_request(&mut self) -> Checked {
-        match self.draws.range(0, 8) {
+        match self.rng.range(0, 8) {
             0 => self.add_and_delete_records().await,
             1 => {
                 let targets = [
@@ -190,7 +188,7 @@ impl Workload {
                     "/files/any/take",
                     "/inbox",
                 ];
-                let call = post(self.draws.pick::<&str>(&targets));
+                let call = post(self.rng.pick::<&str>(&targets));
                 self.expect_rejection(LIMITED_USER, call, InsufficientScope)
                     .await
             }

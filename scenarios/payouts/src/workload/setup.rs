@@ -52,15 +52,15 @@ impl Workload {
         self.model.users = (0..=LIMITED_USER)
             .map(|user| key(user).id().to_string())
             .collect();
-        let first_day = parse_day(self.draws.pick::<&str>(&FIRST_DAYS)).expect("a valid date");
-        let hour = self.draws.range(0, 24) as i64;
+        let first_day = parse_day(self.rng.pick::<&str>(&FIRST_DAYS)).expect("a valid date");
+        let hour = self.rng.range(0, 24) as i64;
         self.set_time(first_day * DAY + hour * HOUR);
-        self.inbox_share = *self.draws.pick(&[0.0, 0.03, 0.1, 0.4]);
+        self.inbox_share = *self.rng.pick(&[0.0, 0.03, 0.1, 0.4]);
 
         let mut accounts = Vec::from(ACCOUNTS);
         let shares = [0.8, 0.25, 0.6, 0.25, 0.15];
         let mut shares = shares.into_iter();
-        accounts.retain(|_| self.draws.chance(shares.next().unwrap_or_default()));
+        accounts.retain(|_| self.rng.chance(shares.next().unwrap_or_default()));
         if accounts.is_empty() {
             accounts.push(ACCOUNTS[0]);
         }
@@ -69,17 +69,17 @@ impl Workload {
         }
         self.await_upgrade().await?;
 
-        for _ in 0..self.draws.range(0, 3) {
+        for _ in 0..self.rng.range(0, 3) {
             self.change_rule().await?;
         }
-        for _ in 0..self.draws.range(0, 4) {
+        for _ in 0..self.rng.range(0, 4) {
             self.change_recipient().await?;
         }
-        self.has_webhooks = self.draws.chance(0.4);
+        self.has_webhooks = self.rng.chance(0.4);
         if self.has_webhooks {
             self.add_webhooks().await?;
         }
-        if self.draws.chance(0.2) {
+        if self.rng.chance(0.2) {
             let mut server = self.server.lock();
             let unreadable = format!("/in/{UNREADABLE_FILE}");
             for path in IGNORED_FILES.into_iter().chain([unreadable.as_str()]) {
@@ -156,7 +156,7 @@ impl Workload {
         for (index, (id, scheme, _)) in own.enumerate() {
             if index == 0
                 || self
-                    .draws
+                    .rng
                     .chance(if scheme == Scheme::Test { 0.3 } else { 0.65 })
             {
                 self.add_rail(Rail::new(id, scheme, account)).await?;
@@ -175,10 +175,10 @@ impl Workload {
         if rail.id != rail.scheme.name() {
             fields["scheme"] = rail.scheme.name().into();
         }
-        for _ in 0..self.draws.range(0, 4) {
+        for _ in 0..self.rng.range(0, 4) {
             self.vary_price_or_limit(&mut rail, &mut fields);
         }
-        for _ in 0..self.draws.range(0, 3) {
+        for _ in 0..self.rng.range(0, 3) {
             self.vary_terms(&mut rail, &mut fields);
         }
         self.vary_dialect(&mut rail, &mut fields);
@@ -201,22 +201,22 @@ impl Workload {
     /// Changes one of the terms that stay the same during a run.
     fn vary_terms(&mut self, rail: &mut Rail, fields: &mut Value) {
         let has_cut_offs = !rail.hours.cut_offs.is_empty();
-        match self.draws.range(0, 7) {
+        match self.rng.range(0, 7) {
             0 if has_cut_offs => {
                 rail.hours.cut_offs = vec![11 * 60, 16 * 60 + 15];
                 fields["cut_offs"] = json!(["11:00", "16:15"]);
             }
             1 if has_cut_offs => {
-                rail.hours.lead_minutes = *self.draws.pick(&[15, 120]);
+                rail.hours.lead_minutes = *self.rng.pick(&[15, 120]);
                 fields["lead_minutes"] = rail.hours.lead_minutes.into();
             }
             2 if has_cut_offs => {
-                let day = self.model.now / DAY + self.draws.range(0, 5) as i64;
+                let day = self.model.now / DAY + self.rng.range(0, 5) as i64;
                 rail.hours.holidays = vec![day];
                 fields["holidays"] = json!([date(day)]);
             }
             3 if has_cut_offs => {
-                rail.hours.days = self.draws.range(0, 3) as i64;
+                rail.hours.days = self.rng.range(0, 3) as i64;
                 fields["days"] = rail.hours.days.into();
             }
             4 if rail.scheme.is_ach() => {
@@ -228,7 +228,7 @@ impl Workload {
                 fields["batch_booking"] = true.into();
             }
             _ => {
-                rail.file_size = self.draws.range(1, 4) as usize;
+                rail.file_size = self.rng.range(1, 4) as usize;
                 fields["file_size"] = rail.file_size.into();
             }
         }
@@ -236,7 +236,7 @@ impl Workload {
 
     /// Chooses among the forms of files that banks demand.
     fn vary_dialect(&mut self, rail: &mut Rail, fields: &mut Value) {
-        match self.draws.range(0, 5) {
+        match self.rng.range(0, 5) {
             0 | 1 if rail.scheme.is_ach() => {
                 rail.is_balanced = true;
                 fields["balanced"] = true.into();
@@ -276,7 +276,7 @@ impl Workload {
             .await?;
         }
 
-        let amount = self.draws.range(100_000, 900_000) as i64;
+        let amount = self.rng.range(100_000, 900_000) as i64;
         let transfer =
             json!({"debit_account_id": funding, "credit_account_id": source, "amount": amount});
         self.configure(request(

@@ -169,10 +169,10 @@ impl Workload {
                 .is_some_and(|delivery| delivery.payee != attempt.payee);
             let marks = [
                 ("corrected-account-used", is_corrected),
-                ("held", attempt.approval.is_held),
+                ("held", attempt.approval.is_on_hold),
                 (
                     "held-in-file",
-                    attempt.approval.is_held && attempt.status == Status::Batched,
+                    attempt.approval.is_on_hold && attempt.status == Status::Batched,
                 ),
                 (
                     "paid-at-second-attempt",

@@ -7,7 +7,7 @@ use crate::{
     calendar::{DAY, HOUR, MINUTE, QUARTER_HOUR, quarter_hour},
     catalog::EEA_PAYEES,
     json::text,
-    model::{CONFLICT, News, Order, Prediction, Status},
+    model::{CONFLICT, Order, Prediction, Status, StatusUpdate},
 };
 use holdfast_harness::expect::{Checked, expect_equal};
 use holdfast_node::client::Call;
@@ -59,11 +59,11 @@ impl Workload {
             );
         }
 
-        let time = match self.draws.range(0, 8) {
-            0 => now + self.draws.range(1, 12) as i64 * HOUR,
+        let time = match self.rng.range(0, 8) {
+            0 => now + self.rng.range(1, 12) as i64 * HOUR,
             1 | 2 => now + DAY,
-            3 => *self.draws.pick(&moments) - QUARTER_HOUR,
-            _ => *self.draws.pick(&moments),
+            3 => *self.rng.pick(&moments) - QUARTER_HOUR,
+            _ => *self.rng.pick(&moments),
         };
         self.set_time(time.clamp(now + QUARTER_HOUR, now + 3 * DAY));
         if time > now + DAY {
@@ -104,7 +104,7 @@ impl Workload {
     }
 
     pub(super) async fn toggle_pause(&mut self) -> Checked {
-        self.model.is_paused = !self.model.is_paused && self.draws.chance(0.4);
+        self.model.is_paused = !self.model.is_paused && self.rng.chance(0.4);
         let target = if self.model.is_paused {
             "/pause"
         } else {
@@ -114,7 +114,7 @@ impl Workload {
     }
 
     pub(super) async fn toggle_outage(&mut self) -> Checked {
-        let is_down = !self.model.is_outbox_down && self.draws.chance(0.7);
+        let is_down = !self.model.is_outbox_down && self.rng.chance(0.7);
         if is_down {
             self.await_handovers().await?;
         }
@@ -137,16 +137,16 @@ impl Workload {
         self.sync().await?;
         self.send_now().await?;
         self.sync().await?;
-        if self.draws.chance(0.5) {
+        if self.rng.chance(0.5) {
             self.await_outage_alarm().await?;
         }
-        if self.draws.chance(0.7) {
+        if self.rng.chance(0.7) {
             self.change_recipient().await?;
         } else {
             self.void_reservation().await?;
         }
         self.sync().await?;
-        if self.draws.chance(0.5) {
+        if self.rng.chance(0.5) {
             self.change_file().await?;
             self.sync().await?;
         }
@@ -163,8 +163,11 @@ impl Workload {
     /// Waits until a node reports the outage, if it keeps a file from the bank.
     pub(super) async fn await_outage_alarm(&mut self) -> Checked {
         let model = &self.model;
-        let is_held = !model.select(|attempt| attempt.approval.is_held).is_empty();
-        if !model.is_outbox_down || model.is_paused || is_held || model.unsent_files().is_empty() {
+        let is_on_hold = !model
+            .select(|attempt| attempt.approval.is_on_hold)
+            .is_empty();
+        if !model.is_outbox_down || model.is_paused || is_on_hold || model.unsent_files().is_empty()
+        {
             return Ok(());
         }
 
@@ -193,7 +196,7 @@ impl Workload {
 
     pub(super) async fn change_file(&mut self) -> Checked {
         let mut files = self.model.unsent_files();
-        if files.is_empty() || self.draws.chance(0.2) {
+        if files.is_empty() || self.rng.chance(0.2) {
             files.extend(self.bank.files.keys().cloned());
         }
         let Some(file) = self.pick(&files) else {
@@ -209,16 +212,16 @@ impl Workload {
             .iter()
             .any(|id| self.model[*id].reports.has_ended_locally);
 
-        let (verdict, predicted) = match self.draws.range(0, 7) {
+        let (verdict, predicted) = match self.rng.range(0, 7) {
             0 | 1 if is_untouched || is_paid => ("withdrawn", self.withdraw(&file)),
             2 if is_withdrawn => (
-                *self.draws.pick(&["arrived", "settled", "lost"]),
+                *self.rng.pick(&["arrived", "settled", "lost"]),
                 Err(CONFLICT),
             ),
             2 if is_at_bank && is_paid => ("lost", Err(CONFLICT)),
             2 | 3 if is_at_bank && is_untouched => return self.lose_file(&file).await,
             4 if is_at_bank && !has_ended_locally => {
-                self.model.report_file(&file, News::Settled);
+                self.model.report_file(&file, StatusUpdate::Settled);
                 ("settled", Ok(()))
             }
             5 if is_at_bank => ("arrived", Ok(())),

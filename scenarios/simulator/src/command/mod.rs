@@ -151,8 +151,11 @@ fn simulate(arguments: &Arguments) -> Result<Verdict, CommandError> {
         (Some(path), None) => {
             let plan = Plan::load(path)?;
             let problem = catalog::check_plan(&scenario, &plan).err();
-            problem.map_or(Ok(()), |it| {
-                Err(CommandError::Usage(format!("{}: {it}", path.display())))
+            problem.map_or(Ok(()), |message| {
+                Err(CommandError::Usage(format!(
+                    "{}: {message}",
+                    path.display()
+                )))
             })?;
             Ok(search.run_one(&plan)?.0)
         }

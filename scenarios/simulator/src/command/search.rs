@@ -84,12 +84,12 @@ impl Search<'_> {
                 return self.run_twice(&self.scenario.plan(seeds.start)).err();
             };
             let seed = seeds.start + index as u64;
-            let measured = self
-                .measure(&self.scenario.plan(seed), Detail::Record)
-                .map(|it| {
-                    let mut results = results.lock().expect("no panic under this lock");
-                    results.insert(seed, it);
-                });
+            let measured =
+                self.measure(&self.scenario.plan(seed), Detail::Record)
+                    .map(|measurement| {
+                        let mut results = results.lock().expect("no panic under this lock");
+                        results.insert(seed, measurement);
+                    });
             measured.err()
         });
         if let Some((_, error)) = error {

@@ -81,7 +81,8 @@ pub(super) fn print_failed_requests(requests: &[Request]) {
         println!("  failed requests: {} of {}", failed.len(), requests.len());
     }
 
-    let periods = Vec::from_iter(failed.chunk_by(|one, next| next.0 - one.0 <= PERIOD_GAP_NS));
+    let periods =
+        Vec::from_iter(failed.chunk_by(|previous, next| next.0 - previous.0 <= PERIOD_GAP_NS));
     for period in periods.iter().take(MAX_SHOWN) {
         let [start, end] =
             [period[0], period[period.len() - 1]].map(|(at_ns, _)| at_ns as f64 / 1e9);

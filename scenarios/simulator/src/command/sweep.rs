@@ -27,7 +27,10 @@ pub(super) fn run(
 
     let (scenario, plans) = (
         search.scenario,
-        variants.scenarios.iter().map(|(_, it)| periods(&it.base)),
+        variants
+            .scenarios
+            .iter()
+            .map(|(_, variant)| periods(&variant.base)),
     );
     let plans = Vec::from_iter(plans);
     let mut faults = plans[0].clone();
@@ -41,10 +44,9 @@ pub(super) fn run(
             seeds.start,
             seeds.end - seeds.start
         ),
-        has_other_faults: variants
-            .scenarios
-            .iter()
-            .any(|(_, it)| it.file.random.is_some() || it.base.fault_count() > faults.len()),
+        has_other_faults: variants.scenarios.iter().any(|(_, variant)| {
+            variant.file.random.is_some() || variant.base.fault_count() > faults.len()
+        }),
         setting: variants.setting,
         faults,
         variants: Vec::new(),

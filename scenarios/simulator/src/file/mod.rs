@@ -83,7 +83,7 @@ impl Scenario {
         let mut has_corruption = base
             .events
             .iter()
-            .any(|it| matches!(it.action, Action::Corrupt { .. }));
+            .any(|event| matches!(event.action, Action::Corrupt { .. }));
         if let Some(random) = &file.random {
             random.check(&file)?;
             has_corruption |= random.has("corrupt");

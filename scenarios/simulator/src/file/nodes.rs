@@ -84,7 +84,8 @@ impl Needs<'_> {
         config.validate().map_err(|error| {
             let is_named = |setting: &&Setting| error.message.contains(&setting.path.join("."));
             let culprit = settings.iter().rfind(is_named);
-            let key = culprit.map(|it| format!("{}.{}", it.table, it.path.join(".")));
+            let key =
+                culprit.map(|setting| format!("{}.{}", setting.table, setting.path.join(".")));
             invalid(key.unwrap_or("config".to_owned()), error.message)
         })?;
         Ok(config)
@@ -94,7 +95,7 @@ impl Needs<'_> {
     fn completed(&self, node: u32, config: &EngineConfig) -> EngineConfig {
         let mut config = config.clone();
         let nodes = self.file.nodes;
-        custom::place(&mut config, node, if self.file.cluster { nodes } else { 0 });
+        custom::configure_node(&mut config, node, if self.file.cluster { nodes } else { 0 });
         if !self.has_heavy_services {
             config.disable_heavy_services();
         }
@@ -113,7 +114,7 @@ impl Needs<'_> {
                         .take(BOOTSTRAP_NODES);
                     config.dht.enabled = true;
                     config.dht.bootstrap = others
-                        .map(|it| format!("{}:{port}", custom::name(it)))
+                        .map(|peer| format!("{}:{port}", custom::name(peer)))
                         .collect();
                 }
                 Load::Measured(_) => {}

@@ -120,7 +120,7 @@ impl Random {
             let faults = quiet.vary(&menu, 0, plan.seed).faults;
             for mut fault in faults
                 .into_iter()
-                .filter(|it| self.has(family(it.kind.name())))
+                .filter(|candidate| self.has(family(candidate.kind.name())))
             {
                 // Only the fast lane loses single files.
                 if let FaultKind::LoseDisk { loss, .. } = &mut fault.kind {
@@ -132,7 +132,11 @@ impl Random {
 
         draw_events(&mut quiet);
         let is_chosen = |action: &Action| self.has(action.name());
-        for event in quiet.events.into_iter().filter(|it| is_chosen(&it.action)) {
+        for event in quiet
+            .events
+            .into_iter()
+            .filter(|candidate| is_chosen(&candidate.action))
+        {
             plan.add_event(event.at_ns, event.action);
         }
     }

@@ -84,10 +84,10 @@ fn request(table: &syntax::Request, path: &str) -> Checked<Request> {
         (Method::PATCH, &table.patch),
         (Method::DELETE, &table.delete),
     ];
-    let mut given = methods
+    let mut specified = methods
         .into_iter()
         .filter_map(|(method, target)| Some((method, target.as_ref()?)));
-    let (Some((method, target)), None) = (given.next(), given.next()) else {
+    let (Some((method, target)), None) = (specified.next(), specified.next()) else {
         return Err(invalid(
             path,
             "a request needs exactly one of the keys get, put, post, patch, delete",
@@ -139,10 +139,11 @@ fn to_json(value: &Value, key: String) -> Checked<Json> {
         }
         Value::Array(list) => list
             .iter()
-            .map(|it| to_json(it, key.clone()))
+            .map(|element| to_json(element, key.clone()))
             .collect::<Checked<_>>()?,
         Value::Table(table) => {
-            let field = |(name, it): (&String, _)| Ok((name.clone(), to_json(it, key.clone())?));
+            let field =
+                |(name, element): (&String, _)| Ok((name.clone(), to_json(element, key.clone())?));
             Json::Object(table.iter().map(field).collect::<Checked<_>>()?)
         }
         scalar => serde_json::to_value(scalar).expect("a scalar is valid JSON"),
@@ -186,7 +187,7 @@ fn expected(table: &syntax::Request, path: &str) -> Checked<Expected> {
 impl Expected {
     /// Returns what a response lacks, if anything. `status` is `None` if there was no response.
     pub fn mismatch(&self, status: Option<u16>, body: &str) -> Option<String> {
-        let (has_status, wanted) = match self.status {
+        let (has_status, expected) = match self.status {
             Status::Success => (matches!(status, Some(200..300)), "a success".to_owned()),
             Status::Unavailable => (
                 matches!(status, None | Some(500..)),
@@ -195,7 +196,7 @@ impl Expected {
             Status::Exactly(code) => (status == Some(code), format!("status {code}")),
         };
         if !has_status {
-            return Some(wanted);
+            return Some(expected);
         }
         if let Some(text) = self.contains.iter().find(|text| !body.contains(*text)) {
             return Some(format!("a body that contains {text:?}"));

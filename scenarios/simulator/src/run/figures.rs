@@ -39,8 +39,12 @@ pub(crate) struct Figures {
 impl Figures {
     pub fn of<'a>(samples: impl IntoIterator<Item = &'a Sample>) -> Figures {
         let samples = Vec::from_iter(samples);
-        let mut latencies =
-            Vec::from_iter(samples.iter().filter(|it| it.is_ok).map(|it| it.latency_ns));
+        let mut latencies = Vec::from_iter(
+            samples
+                .iter()
+                .filter(|sample| sample.is_ok)
+                .map(|sample| sample.latency_ns),
+        );
         latencies.sort_unstable();
         Figures {
             requests: samples.len(),

@@ -51,8 +51,8 @@ pub(crate) fn run(scenario: Arc<Scenario>, plan: &Plan, detail: Detail) -> Measu
     let history = Arc::new(History::default());
     let (shared, events) = (history.clone(), plan.events.clone());
     // A violation stops the run before it returns anything.
-    let kept = Arc::new(OnceLock::new());
-    let keep = kept.clone();
+    let saved_world = Arc::new(OnceLock::new());
+    let keep = saved_world.clone();
     let ended = full::run(settings, move |world| async move {
         keep.get_or_init(|| world.clone());
         world.stop_at_first_failure();
@@ -61,7 +61,10 @@ pub(crate) fn run(scenario: Arc<Scenario>, plan: &Plan, detail: Detail) -> Measu
     });
 
     let (operations, requests) = (ended.output.unwrap_or(0), history.requests());
-    let outcomes = kept.get().map(World::fault_outcomes).unwrap_or_default();
+    let outcomes = saved_world
+        .get()
+        .map(World::fault_outcomes)
+        .unwrap_or_default();
     let mut run = Run::from(ended);
     run.record.operations = operations + requests.len() as u64;
     run.timeline.plan = plan.to_json();
@@ -137,12 +140,12 @@ fn add_latencies(scenario: &Scenario, world: &World, placed: &[(&str, Vec<u32>)]
             &region.expect("the regions have been checked").1
         });
         world.links(|links| {
-            for (one, other) in near
+            for (near_node, other) in near
                 .iter()
-                .flat_map(|one| far.iter().map(move |other| (*one, *other)))
+                .flat_map(|near_node| far.iter().map(move |other| (*near_node, *other)))
             {
-                links.add_delay(one, other, link.latency.0);
-                links.add_delay(other, one, link.latency.0);
+                links.add_delay(near_node, other, link.latency.0);
+                links.add_delay(other, near_node, link.latency.0);
             }
         });
     }

@@ -1,5 +1,5 @@
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     plan::{NetworkProfile, Plan},
 };
 use holdfast_simulator::Scenario;
@@ -211,15 +211,15 @@ fn random_edits_of_the_examples_give_a_scenario_or_an_error_in_the_file() {
         "true",
         "'all'",
     ];
-    let mut draws = Draws::new(1, Domain::Scenario, 0);
+    let mut rng = SeededRng::new(1, Domain::Scenario, 0);
     for path in super::runs::examples() {
         let text = std::fs::read_to_string(path).unwrap();
         for _ in 0..60 {
             let mut lines = Vec::from_iter(text.lines().map(str::to_owned));
-            let index = draws.range(0, lines.len() as u64) as usize;
+            let index = rng.range(0, lines.len() as u64) as usize;
             lines[index] = match lines[index].split_once('=') {
-                Some((key, _)) if draws.chance(0.7) => format!("{key}= {}", draws.pick(&values)),
-                _ => draws.pick(&lines).clone(),
+                Some((key, _)) if rng.chance(0.7) => format!("{key}= {}", rng.pick(&values)),
+                _ => rng.pick(&lines).clone(),
             };
             match Scenario::parse("a.toml", &lines.join("\n")) {
                 Ok(scenario) => assert_eq!(scenario.plan(3).check(), Ok(())),

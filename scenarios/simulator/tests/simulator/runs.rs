@@ -75,7 +75,7 @@ fn a_failure_is_shrunk_and_its_file_fails_in_the_same_way() {
         Vec::from_iter(
             output
                 .lines()
-                .filter(|it| it.contains("violated"))
+                .filter(|line| line.contains("violated"))
                 .map(str::to_owned),
         )
     };

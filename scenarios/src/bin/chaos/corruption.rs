@@ -5,7 +5,7 @@ use crate::{
     machines::Machines,
     records::{self, Record},
 };
-use holdfast_sim::draw::{Domain, Draws};
+use holdfast_sim::draw::{Domain, SeededRng};
 use std::{
     collections::BTreeMap,
     fs::{self, File},
@@ -21,7 +21,7 @@ use std::{
 pub const CONFIG: &str = "snapshot_entries = 50\n[node]\nlame_duck = \"0s\"\n[ledger]\nenabled = true\n\
                           [kv]\nmemory_bytes = \"16KiB\"\n[scrub]\ninterval = \"1s\"\nbytes_per_second = \"1GiB\"\n";
 const VICTIM: u64 = 1;
-const PLACES_PER_ROUND: u64 = 4;
+const SITES_PER_ROUND: u64 = 4;
 const BLOCK_BYTES: usize = 4096;
 /// The interval between two writes.
 const PAUSE: Duration = Duration::from_millis(20);
@@ -29,8 +29,8 @@ const PAUSE: Duration = Duration::from_millis(20);
 const SCRUB_TIME: Duration = Duration::from_millis(2500);
 const TIMEOUT: Duration = Duration::from_secs(90);
 
-/// Corrupts `places` places, and returns a summary.
-pub fn run(machines: &mut Machines, seed: u64, places: u64) -> Result<String, String> {
+/// Corrupts `sites` places, and returns a summary.
+pub fn run(machines: &mut Machines, seed: u64, sites: u64) -> Result<String, String> {
     let endpoints = machines.endpoints();
     wait_for("the cluster to start", || {
         Ok(records::prepare(&endpoints[0]))
@@ -42,7 +42,7 @@ pub fn run(machines: &mut Machines, seed: u64, places: u64) -> Result<String, St
             is_stopped.store(true, Ordering::Relaxed);
             records
         });
-        let kinds = corrupt_in_rounds(machines, seed, places, &is_stopped);
+        let kinds = corrupt_in_rounds(machines, seed, sites, &is_stopped);
         is_stopped.store(true, Ordering::Relaxed);
         (kinds, load.join().expect("the load does not panic"))
     });
@@ -56,22 +56,26 @@ pub fn run(machines: &mut Machines, seed: u64, places: u64) -> Result<String, St
         }
     }
     let mut status = vec!["status", "--digest"];
-    status.extend(endpoints.iter().flat_map(|it| ["--endpoint", it]));
+    status.extend(
+        endpoints
+            .iter()
+            .flat_map(|endpoint| ["--endpoint", endpoint]),
+    );
     machines.command(&status)?;
     machines.odd_exit().map_or(Ok(()), Err)?;
     Ok(format!(
-        "{places} places corrupted; no wrong answer, no lost write\nplaces: {kinds:#?}\nwrites: {services:?}"
+        "{sites} places corrupted; no wrong answer, no lost write\nplaces: {kinds:#?}\nwrites: {services:?}"
     ))
 }
 
 /// Writes to all nodes and reads from the victim, until it is stopped. Returns the acknowledged writes.
 fn load(endpoints: &[String], seed: u64, is_stopped: &AtomicBool) -> Result<Vec<Record>, String> {
-    let (mut draws, mut records) = (Draws::new(seed, Domain::Scenario, 0), Vec::new());
+    let (mut rng, mut records) = (SeededRng::new(seed, Domain::Scenario, 0), Vec::new());
     for id in (1..).take_while(|_| !is_stopped.load(Ordering::Relaxed)) {
-        let endpoint: &String = draws.pick(endpoints);
-        records.extend(Record::write(endpoint, id, &mut draws));
+        let endpoint: &String = rng.pick(endpoints);
+        records.extend(Record::write(endpoint, id, &mut rng));
         if !records.is_empty() {
-            let record: &Record = draws.pick(&records);
+            let record: &Record = rng.pick(&records);
             record.check(&endpoints[VICTIM as usize - 1])?;
         }
         thread::sleep(PAUSE);
@@ -87,17 +91,17 @@ fn corrupt_in_rounds(
     is_stopped: &AtomicBool,
 ) -> Result<BTreeMap<String, u64>, String> {
     let (data, endpoint) = (machines.data(VICTIM), machines.endpoints().remove(0));
-    let (mut draws, mut kinds) = (Draws::new(seed, Domain::Scenario, 1), BTreeMap::new());
+    let (mut rng, mut kinds) = (SeededRng::new(seed, Domain::Scenario, 1), BTreeMap::new());
     thread::sleep(4 * SCRUB_TIME);
     while remaining > 0 && !is_stopped.load(Ordering::Relaxed) {
         wait_for("the member", || Ok(records::is_ready(&endpoint)))?;
         // A restart empties the caches, so that the files are read again.
-        if draws.chance(0.5) {
+        if rng.chance(0.5) {
             machines.kill(VICTIM);
         }
-        let goal = remaining.saturating_sub(PLACES_PER_ROUND);
+        let goal = remaining.saturating_sub(SITES_PER_ROUND);
         while remaining > goal {
-            match corrupt(&data, &mut draws) {
+            match corrupt(&data, &mut rng) {
                 Ok(Some(kind)) => {
                     *kinds.entry(kind).or_default() += 1;
                     remaining -= 1;
@@ -129,7 +133,7 @@ fn corrupt_in_rounds(
 }
 
 /// Changes one block of a random kind of file. Returns that kind, or `None` if nothing has changed.
-fn corrupt(data: &Path, draws: &mut Draws) -> io::Result<Option<String>> {
+fn corrupt(data: &Path, rng: &mut SeededRng) -> io::Result<Option<String>> {
     let mut kinds = BTreeMap::<String, Vec<PathBuf>>::new();
     for path in files(data)? {
         let name = path
@@ -142,8 +146,8 @@ fn corrupt(data: &Path, draws: &mut Draws) -> io::Result<Option<String>> {
         }
     }
     let kinds = Vec::from_iter(kinds);
-    let (kind, paths) = draws.pick(&kinds);
-    let path = draws.pick(paths);
+    let (kind, paths) = rng.pick(&kinds);
+    let path = rng.pick(paths);
 
     let bytes = fs::read(path)?;
     // Most zeros are padding.
@@ -151,7 +155,7 @@ fn corrupt(data: &Path, draws: &mut Draws) -> io::Result<Option<String>> {
     if used.is_empty() {
         return Ok(None);
     }
-    let [at, source] = [(); 2].map(|()| *draws.pick(&used));
+    let [at, source] = [(); 2].map(|()| *rng.pick(&used));
     let block = |at: usize| {
         bytes
             .chunks(BLOCK_BYTES)
@@ -159,10 +163,10 @@ fn corrupt(data: &Path, draws: &mut Draws) -> io::Result<Option<String>> {
             .unwrap_or_default()
     };
     let start = at - at % BLOCK_BYTES;
-    let (fault, offset, new) = match draws.range(0, 3) {
+    let (fault, offset, new) = match rng.range(0, 3) {
         0 => ("zeroed block", start, vec![0; block(at).len()]),
         1 if block(source) != block(at) => ("misdirected write", start, block(source).to_vec()),
-        _ => ("bit flip", at, vec![bytes[at] ^ 1 << draws.range(0, 8)]),
+        _ => ("bit flip", at, vec![bytes[at] ^ 1 << rng.range(0, 8)]),
     };
     let file = File::options().write(true).open(path)?;
     file.write_all_at(&new, offset as u64)?;
@@ -173,7 +177,7 @@ fn corrupt(data: &Path, draws: &mut Draws) -> io::Result<Option<String>> {
 /// Replaces the numbers and hashes in a file's name with `*`.
 fn kind_of(name: &str) -> String {
     let words = name.split_inclusive(['/', '-', '.']).map(|word| {
-        match word.contains(|it: char| it.is_ascii_digit()) {
+        match word.contains(|c: char| c.is_ascii_digit()) {
             true => format!("*{}", word.trim_start_matches(char::is_alphanumeric)),
             false => word.to_owned(),
         }
@@ -193,11 +197,14 @@ fn files(directory: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(found)
 }
 
-fn wait_for(what: &str, mut is_done: impl FnMut() -> Result<bool, String>) -> Result<(), String> {
+fn wait_for(
+    description: &str,
+    mut is_done: impl FnMut() -> Result<bool, String>,
+) -> Result<(), String> {
     let began = Instant::now();
     while !is_done()? {
         if began.elapsed() > TIMEOUT {
-            return Err(format!("timed out waiting for {what}"));
+            return Err(format!("timed out waiting for {description}"));
         }
         thread::sleep(5 * PAUSE);
     }

@@ -3,7 +3,7 @@
 
 use crate::machines::Machines;
 use holdfast_host::Moment;
-use holdfast_sim::draw::{Domain, Draws};
+use holdfast_sim::draw::{Domain, SeededRng};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -39,7 +39,7 @@ impl Fault {
         }
     }
 
-    fn told(self) -> String {
+    fn describe(self) -> String {
         match self {
             Fault::Kill(node) => format!("node {node} is killed"),
             Fault::Freeze(node) => format!("node {node} is frozen"),
@@ -66,9 +66,10 @@ impl Fault {
 
     fn concerns(self, node: u64) -> bool {
         match self {
-            Fault::Kill(one) | Fault::Freeze(one) | Fault::FullDisk(one) | Fault::CutOff(one) => {
-                one == node
-            }
+            Fault::Kill(target)
+            | Fault::Freeze(target)
+            | Fault::FullDisk(target)
+            | Fault::CutOff(target) => target == node,
             Fault::OneWay(from, to) => from == node || to == node,
             Fault::KillAll => true,
         }
@@ -77,7 +78,7 @@ impl Fault {
 
 pub struct Faults {
     pub machines: Machines,
-    draws: Draws,
+    rng: SeededRng,
     began: Moment,
     active: Vec<(Moment, Fault)>,
     cut: BTreeSet<(u64, u64)>,
@@ -89,7 +90,7 @@ impl Faults {
     pub fn new(machines: Machines, seed: u64, began: Moment) -> Faults {
         Faults {
             machines,
-            draws: Draws::new(seed, Domain::Scenario, 0),
+            rng: SeededRng::new(seed, Domain::Scenario, 0),
             began,
             active: Vec::new(),
             cut: BTreeSet::new(),
@@ -133,18 +134,18 @@ impl Faults {
         if involved.any(|node| self.active.iter().any(|(_, other)| other.concerns(node))) {
             return;
         }
-        let lasts = Duration::from_millis(self.draws.magnitude(200, 6_000));
+        let lasts = Duration::from_millis(self.rng.magnitude(200, 6_000));
         println!(
             "{:>7.1} s  {} for {:.1} s",
             now.since(self.began).as_secs_f64(),
-            fault.told(),
+            fault.describe(),
             lasts.as_secs_f64()
         );
         *self.counts.entry(fault.name()).or_default() += 1;
         self.begin(fault);
         self.active.push((now.saturating_add(lasts), fault));
         self.cut_lines();
-        let pause = Duration::from_millis(self.draws.magnitude(100, 4_000));
+        let pause = Duration::from_millis(self.rng.magnitude(100, 4_000));
         self.next = now.saturating_add(pause);
     }
 
@@ -152,11 +153,11 @@ impl Faults {
         let count = self.machines.count();
         // Prefer the leader, where faults have the most impact.
         let node = match leader {
-            Some(leader) if self.draws.chance(0.5) => leader,
-            _ => self.draws.range(1, count + 1),
+            Some(leader) if self.rng.chance(0.5) => leader,
+            _ => self.rng.range(1, count + 1),
         };
-        let other = (node + self.draws.range(0, count.max(2) - 1)) % count + 1;
-        match self.draws.range(0, 12) {
+        let other = (node + self.rng.range(0, count.max(2) - 1)) % count + 1;
+        match self.rng.range(0, 12) {
             0..=3 => Fault::Kill(node),
             4..=5 => Fault::Freeze(node),
             6 => Fault::FullDisk(node),
@@ -169,13 +170,13 @@ impl Faults {
     /// Cuts the links that active faults cut, and restores the others.
     fn cut_lines(&mut self) {
         let count = self.machines.count();
-        let wanted = self.active.iter().flat_map(|(_, fault)| fault.cuts(count));
-        let wanted: BTreeSet<_> = wanted.collect();
-        for (from, to) in self.cut.symmetric_difference(&wanted) {
+        let desired = self.active.iter().flat_map(|(_, fault)| fault.cuts(count));
+        let desired: BTreeSet<_> = desired.collect();
+        for (from, to) in self.cut.symmetric_difference(&desired) {
             self.machines
-                .cut(*from, *to, wanted.contains(&(*from, *to)));
+                .cut(*from, *to, desired.contains(&(*from, *to)));
         }
-        self.cut = wanted;
+        self.cut = desired;
     }
 
     fn begin(&mut self, fault: Fault) {
@@ -195,7 +196,7 @@ impl Faults {
             Fault::FullDisk(node) => {
                 self.machines.clear_disk(node);
                 // An exit caused by the full disk is not a failure.
-                self.machines.supervise(|one| one == node);
+                self.machines.supervise(|id| id == node);
             }
             Fault::OneWay(..) | Fault::CutOff(_) => {}
             Fault::KillAll => {

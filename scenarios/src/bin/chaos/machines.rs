@@ -18,7 +18,7 @@ const BALLAST: &str = "ballast";
 
 pub struct Machines {
     engine: PathBuf,
-    folder: PathBuf,
+    directory: PathBuf,
     running: Vec<Option<Child>>,
     odd_exit: Option<String>,
 }
@@ -46,13 +46,13 @@ impl Machines {
     /// Creates the network and all machines, and starts their nodes. `config` continues the section `[raft]`.
     pub fn start(
         engine: &Path,
-        folder: &Path,
+        directory: &Path,
         nodes: u64,
         config: &str,
     ) -> Result<Machines, String> {
-        let io = |error: std::io::Error| format!("{}: {error}", folder.display());
-        std::fs::create_dir_all(folder).map_err(io)?;
-        std::fs::write(folder.join("engine.toml"), [CONFIG, config].concat()).map_err(io)?;
+        let io = |error: std::io::Error| format!("{}: {error}", directory.display());
+        std::fs::create_dir_all(directory).map_err(io)?;
+        std::fs::write(directory.join("engine.toml"), [CONFIG, config].concat()).map_err(io)?;
         // `ip` stores namespace names under `/run`; the new mount hides those of the host.
         for line in [
             "mount -t tmpfs tmpfs /run",
@@ -65,7 +65,7 @@ impl Machines {
             must(line)?;
         }
         for node in 1..=nodes {
-            let disk = folder.join(format!("disk-{node}"));
+            let disk = directory.join(format!("disk-{node}"));
             std::fs::create_dir_all(&disk).map_err(io)?;
             for line in [
                 format!("mount -t tmpfs -o size={DISK} tmpfs {}", disk.display()),
@@ -84,7 +84,7 @@ impl Machines {
         }
         let mut machines = Machines {
             engine: engine.to_owned(),
-            folder: folder.to_owned(),
+            directory: directory.to_owned(),
             running: (0..nodes).map(|_| None).collect(),
             odd_exit: None,
         };
@@ -106,7 +106,7 @@ impl Machines {
     }
 
     fn disk(&self, node: u64) -> PathBuf {
-        self.folder.join(format!("disk-{node}"))
+        self.directory.join(format!("disk-{node}"))
     }
 
     /// Returns a node's data directory.
@@ -131,7 +131,7 @@ impl Machines {
         if self.running[at].is_some() {
             return;
         }
-        let log = self.folder.join(format!("node-{node}.log"));
+        let log = self.directory.join(format!("node-{node}.log"));
         let log = OpenOptions::new().create(true).append(true).open(log);
         let mut command = Command::new("nsenter");
         command
@@ -145,7 +145,7 @@ impl Machines {
                 &node.to_string(),
             ])
             .arg("--config")
-            .arg(self.folder.join("engine.toml"))
+            .arg(self.directory.join("engine.toml"))
             .arg("--data")
             .arg(self.data(node))
             .args(["--listen", &format!("{}:7480", address(node))])

@@ -61,7 +61,7 @@ fn main() -> ExitCode {
         }
     };
     let ended = match arguments.places {
-        Some(places) => corruption::run(&mut machines, arguments.seed, places),
+        Some(sites) => corruption::run(&mut machines, arguments.seed, sites),
         None => run_raft_kv(machines, &arguments).map_err(|violation| violation.to_string()),
     };
     match ended {
@@ -82,7 +82,10 @@ fn run_raft_kv(machines: Machines, arguments: &Arguments) -> Result<String, Viol
     let host = tokio_host::host(arguments.folder.clone(), runtime.handle().clone());
     let nodes = Nodes::new(&host, machines.endpoints());
     let history = runtime.block_on(run(&nodes, machines, arguments))?;
-    let unknown = history.iter().filter(|one| one.returned.is_none()).count();
+    let unknown = history
+        .iter()
+        .filter(|operation| operation.returned.is_none())
+        .count();
     Ok(format!(
         "{} operations, {unknown} with unknown outcome; no lost writes, stale reads or duplicates",
         history.len()

@@ -1,7 +1,7 @@
 //! A workload for all replicated services. It writes numbered records, and checks that each acknowledged one reads back.
 
 use data_encoding::BASE64;
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use serde_json::{Value, json};
 use std::{
     io::{self, Read, Write},
@@ -127,10 +127,10 @@ pub struct Record {
 
 impl Record {
     /// Writes record `id` to a random service. Returns `None` if the write was not acknowledged.
-    pub fn write(endpoint: &str, id: u64, draws: &mut Draws) -> Option<Record> {
+    pub fn write(endpoint: &str, id: u64, rng: &mut SeededRng) -> Option<Record> {
         let shares = SERVICES.map(|(service, share)| vec![service; share]);
-        let service = *draws.pick(&shares.concat());
-        let text = format!("{:016x}", draws.bits());
+        let service = *rng.pick(&shares.concat());
+        let text = format!("{:016x}", rng.bits());
         let (write, read, expected) = requests(service, id, &text);
         let response = write.succeeds(endpoint)?;
         let read = read.or_else(|| {

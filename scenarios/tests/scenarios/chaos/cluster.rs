@@ -16,19 +16,23 @@ pub const ELECTION_TIMEOUT: Duration = Duration::from_millis(500);
 
 const NODES: u64 = 3;
 
-/// Polls `look` until it returns a value.
+/// Polls `poll` until it returns a value.
 ///
 /// # Panics
 /// When it finds nothing for long.
-pub async fn wait_for<T>(host: &Host, what: &str, look: impl AsyncFnMut() -> Option<T>) -> T {
-    let found = real::wait_for(host, what, look).await;
+pub async fn wait_for<T>(
+    host: &Host,
+    description: &str,
+    poll: impl AsyncFnMut() -> Option<T>,
+) -> T {
+    let found = real::wait_for(host, description, poll).await;
     found.unwrap_or_else(|violation| panic!("{violation}"))
 }
 
 /// The processes. Those that run are killed when this is dropped, and their logs shown if that is for a panic.
 pub struct Cluster {
     engine: PathBuf,
-    folder: PathBuf,
+    directory: PathBuf,
     /// Observes the nodes.
     pub nodes: Nodes,
     /// For peers: one a node.
@@ -37,19 +41,19 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Starts all three, with their data, configuration and logs in `folder`.
-    pub fn start(host: &Host, engine: &Path, folder: &Path) -> Cluster {
+    /// Starts all three, with their data, configuration and logs in `directory`.
+    pub fn start(host: &Host, engine: &Path, directory: &Path) -> Cluster {
         let config = format!(
             "[raft]\nelection_timeout = \"{}ms\"\nheartbeat_interval = \"{}ms\"\n[links]\nlease = \"1s\"\n",
             ELECTION_TIMEOUT.as_millis(),
             ELECTION_TIMEOUT.as_millis() / 10,
         );
-        std::fs::write(folder.join("engine.toml"), config).expect("the folder takes files");
+        std::fs::write(directory.join("engine.toml"), config).expect("the folder takes files");
         let mut addresses = free_addresses(2 * NODES as usize);
         let peers = addresses.split_off(NODES as usize);
         let mut cluster = Cluster {
             engine: engine.to_owned(),
-            folder: folder.to_owned(),
+            directory: directory.to_owned(),
             nodes: Nodes::new(host, addresses),
             peers,
             running: (0..NODES).map(|_| None).collect(),
@@ -78,9 +82,9 @@ impl Cluster {
             .arg("serve")
             .args(["--id", &node.to_string()])
             .arg("--config")
-            .arg(self.folder.join("engine.toml"))
+            .arg(self.directory.join("engine.toml"))
             .arg("--data")
-            .arg(self.folder.join(format!("data-{node}")))
+            .arg(self.directory.join(format!("data-{node}")))
             .args(["--listen", &self.nodes.endpoints[at]])
             .args(["--peer-listen", &self.peers[at]])
             .stdout(Stdio::null())
@@ -125,8 +129,8 @@ impl Cluster {
             Some(self.nodes.status(leader).await?.commit)
         });
         let committed = committed.await;
-        let what = format!("node {node} as a follower that has applied {committed}");
-        wait_for(&self.nodes.host, &what, async || {
+        let description = format!("node {node} as a follower that has applied {committed}");
+        wait_for(&self.nodes.host, &description, async || {
             let status = self.nodes.status(node).await?;
             (status.role == "follower" && status.leader.is_some() && status.applied >= committed)
                 .then_some(())
@@ -135,7 +139,7 @@ impl Cluster {
     }
 
     fn log(&self, node: u64) -> PathBuf {
-        self.folder.join(format!("log-{node}"))
+        self.directory.join(format!("log-{node}"))
     }
 }
 

@@ -4,7 +4,7 @@
 use crate::chaos::{
     TIMEOUT,
     cluster::{Cluster, wait_for},
-    engine_binary, skip, tell,
+    engine_binary, report, skip,
 };
 use holdfast_host::{Host, tokio_host};
 use holdfast_http::{BodyPolicy, Client, ClientConfig, Request, tls::Roots};
@@ -29,10 +29,10 @@ fn a_job_outlives_the_leader_that_works_on_it() {
     if !engine.is_file() {
         return skip("killing the leader in a job of links: there is no engine; build it");
     }
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a folder");
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-    let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
-    runtime.block_on(run(&host, &engine, folder.path()));
+    let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
+    runtime.block_on(run(&host, &engine, directory.path()));
 }
 
 /// The REST interface of a cluster: whichever node answers.
@@ -42,7 +42,7 @@ struct Api {
 }
 
 impl Api {
-    async fn ask(&self, method: Method, path: &str, body: Option<&Value>) -> Option<Value> {
+    async fn call(&self, method: Method, path: &str, body: Option<&Value>) -> Option<Value> {
         for endpoint in &self.endpoints {
             let url = Url::parse(&format!("http://{endpoint}{path}")).expect("a URL");
             let mut request = Request::new(method.clone(), url);
@@ -53,18 +53,18 @@ impl Api {
                 request = with_type.expect("headers").body(body.to_string());
             }
             let collect = |_: &holdfast_http::Head| BodyPolicy::Collect { max: 64 << 20 };
-            let answer = self.client.send(&request, &collect).await;
-            if let Ok(answer) = answer
-                && answer.head.status.is_success()
+            let response = self.client.send(&request, &collect).await;
+            if let Ok(response) = response
+                && response.head.status.is_success()
             {
-                return serde_json::from_slice(&answer.body).ok();
+                return serde_json::from_slice(&response.body).ok();
             }
         }
         None
     }
 
     async fn job(&self, id: &str) -> Option<Value> {
-        self.ask(Method::GET, &format!("/v1/links/jobs/{id}"), None)
+        self.call(Method::GET, &format!("/v1/links/jobs/{id}"), None)
             .await
     }
 
@@ -75,9 +75,9 @@ impl Api {
         let mut cursor = String::new();
         loop {
             let path = format!("/v1/links/jobs/{id}/results?limit={PAGE}{cursor}");
-            let asked = host.now();
-            let page = self.ask(Method::GET, &path, None).await;
-            slowest = slowest.max(host.now().since(asked));
+            let requested_at = host.now();
+            let page = self.call(Method::GET, &path, None).await;
+            slowest = slowest.max(host.now().since(requested_at));
             let page = page.expect("a page of results");
             all.extend(
                 page["results"]
@@ -100,14 +100,14 @@ fn number(job: &Value, name: &str) -> u64 {
         .unwrap_or_else(|| panic!("{name} of {job}"))
 }
 
-async fn run(host: &Host, engine: &Path, folder: &Path) {
+async fn run(host: &Host, engine: &Path, directory: &Path) {
     let shape = |addresses| StaticShape {
         pages: PAGES,
         faults: FAULTS,
         ..StaticShape::benchmark(addresses)
     };
     let site = Loopback::start(host, 0, 7, shape).await.expect("it serves");
-    let mut cluster = Cluster::start(host, engine, folder);
+    let mut cluster = Cluster::start(host, engine, directory);
     let api = Api {
         client: Client::new(host, ClientConfig::default(), &Roots::Bundled).expect("a client"),
         endpoints: cluster.endpoints().to_vec(),
@@ -118,7 +118,7 @@ async fn run(host: &Host, engine: &Path, folder: &Path) {
         "options": {"retries": 1, "retry_after_ms": 300}
     });
     let created = wait_for(host, "a job", async || {
-        api.ask(Method::POST, "/v1/links/jobs", Some(&order)).await
+        api.call(Method::POST, "/v1/links/jobs", Some(&order)).await
     });
     let id = created.await["id"].as_str().expect("an id").to_owned();
     wait_for(host, "the middle of the job", async || {
@@ -151,7 +151,7 @@ async fn run(host: &Host, engine: &Path, folder: &Path) {
     cluster.wait_until_caught_up(killed).await;
     cluster.stop();
     let summary = site.observed.summary();
-    tell(&format!(
+    report(&format!(
         "chaos: the leader (node {killed}) of a job of {} links was killed; another node asked again after {} ms; \
          completed with {} results, none missing, none twice; {} requests for {} URLs; slowest page of {PAGE} results \
          {} ms",
@@ -169,7 +169,7 @@ fn check(site: &Loopback, job: &Value, results: &[Value]) {
     assert!(results.len() >= 20_000, "{} links", results.len());
     assert_eq!(number(job, "total_links"), results.len() as u64);
     assert_eq!(number(job, "pending"), 0);
-    let mut places = BTreeMap::new();
+    let mut locations = BTreeMap::new();
     let mut links = BTreeMap::<(String, String), i64>::new();
     let mut broken = 0;
     for result in results {
@@ -184,20 +184,22 @@ fn check(site: &Loopback, job: &Value, results: &[Value]) {
             "tls_problem",
         ];
         broken += u64::from(is_broken.contains(&verdict.as_str()));
-        let place = (text("source"), number(result, "ordinal"));
-        let before = places.insert(place, text("target"));
+        let location = (text("source"), number(result, "ordinal"));
+        let before = locations.insert(location, text("target"));
         assert_eq!(before, None, "a place on a page has one link: {result}");
         *links.entry((text("source"), text("target"))).or_default() += 1;
     }
     assert_eq!(number(job, "broken_count"), broken);
-    let truth = site.web.truth_of(0);
+    let expected = site.web.truth_of(0);
     let mut missing = Vec::new();
-    for (page, target, place) in site.web.links() {
+    for (page, target, location) in site.web.links() {
         let target = holdfast_scenarios::web::normal(target);
         let key = (page.to_owned(), target.clone());
-        let is_known = truth.get(&target).is_some_and(|t| !t.verdicts.is_empty());
+        let is_known = expected
+            .get(&target)
+            .is_some_and(|t| !t.verdicts.is_empty());
         if is_known && !links.contains_key(&key) {
-            missing.push(format!("{key:?} {place:?}"));
+            missing.push(format!("{key:?} {location:?}"));
         }
     }
     assert!(

@@ -5,7 +5,7 @@
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod cluster;
-mod lies;
+mod false_histories;
 mod links;
 
 use cluster::{Cluster, ELECTION_TIMEOUT};
@@ -27,11 +27,11 @@ const KILLS: usize = 10;
 /// of them, and the first to have waited wins.
 const MEDIAN: f64 = 2.0;
 /// The same for every kill. A vote may be split, and a machine that runs other tests beside this one may be late.
-const MOST: f64 = 10.0;
+const MAX_TIMEOUTS: f64 = 10.0;
 /// How long a killed process stays away after writes have resumed: time for the log to go on without it.
 const AWAY: Duration = Duration::from_millis(300);
 /// How long the whole cluster is under load before the next kill.
-const CALM: Duration = Duration::from_millis(500);
+const STEADY_PERIOD: Duration = Duration::from_millis(500);
 
 #[test]
 fn nothing_acknowledged_is_lost_when_leaders_are_killed() {
@@ -42,26 +42,26 @@ fn nothing_acknowledged_is_lost_when_leaders_are_killed() {
             engine.display()
         ));
     }
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a folder");
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-    let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
-    runtime.block_on(run(&host, &engine, folder.path()));
+    let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
+    runtime.block_on(run(&host, &engine, directory.path()));
 }
 
-async fn run(host: &Host, engine: &Path, folder: &Path) {
-    let mut cluster = Cluster::start(host, engine, folder);
+async fn run(host: &Host, engine: &Path, directory: &Path) {
+    let mut cluster = Cluster::start(host, engine, directory);
     cluster.leader().await;
     let recorder = Arc::new(Recorder::default());
     let load = Load::start(host, cluster.endpoints(), &recorder, 1, PAUSE);
     let mut recoveries = Vec::new();
     for round in 1..=KILLS {
-        host.sleep(CALM).await;
+        host.sleep(STEADY_PERIOD).await;
         let recovery = kill_the_leader(host, &mut cluster, &recorder).await;
-        tell(&format!("chaos: kill {round}: {recovery}"));
+        report(&format!("chaos: kill {round}: {recovery}"));
         recoveries.push(recovery);
     }
-    host.sleep(CALM).await;
-    let judged = async {
+    host.sleep(STEADY_PERIOD).await;
+    let checked = async {
         load.stop().await?;
         let history = recorder.take();
         real::check(&cluster.nodes, &history).await?;
@@ -70,20 +70,20 @@ async fn run(host: &Host, engine: &Path, folder: &Path) {
         real::check_that_a_loss_shows(&history, real::changes(&cluster.nodes, revision).await?);
         recorder.unexpected_rejection().map_or(Ok(history), Err)
     };
-    let history = judged
+    let history = checked
         .await
         .unwrap_or_else(|violation| panic!("{violation}"));
     cluster.stop();
     let times = Times::of(&recoveries);
-    tell(&summary(&times, &history));
+    report(&summary(&times, &history));
     assert!(times.median <= MEDIAN, "{times:?}");
-    assert!(times.most <= MOST, "{times:?}");
+    assert!(times.max <= MAX_TIMEOUTS, "{times:?}");
 }
 
 /// Writes a line where whoever runs all tests sees it: what a test that passes prints is swallowed.
-fn tell(line: &str) {
-    let told = writeln!(std::io::stderr(), "{line}");
-    told.expect("standard error takes lines");
+fn report(line: &str) {
+    let written = writeln!(std::io::stderr(), "{line}");
+    written.expect("standard error takes lines");
 }
 
 /// What a kill led to.
@@ -93,7 +93,7 @@ struct Recovery {
     /// Who led next.
     successor: u64,
     /// From the end of the killed process to the first acknowledgement of a write that was called after it.
-    took: Duration,
+    elapsed: Duration,
 }
 
 impl std::fmt::Display for Recovery {
@@ -103,8 +103,8 @@ impl std::fmt::Display for Recovery {
             "node {} led, node {} took over; writes resumed after {} ms, {:.2} election timeouts",
             self.killed,
             self.successor,
-            self.took.as_millis(),
-            timeouts(self.took)
+            self.elapsed.as_millis(),
+            timeouts(self.elapsed)
         )
     }
 }
@@ -119,7 +119,7 @@ async fn kill_the_leader(host: &Host, cluster: &mut Cluster, recorder: &Recorder
     let resumed = cluster::wait_for(host, "an acknowledged write", async || {
         recorder.first_write(known, killed_at)
     });
-    let took = resumed.await.since(killed_at);
+    let elapsed = resumed.await.since(killed_at);
     let successor = cluster.leader().await;
     host.sleep(AWAY).await;
     cluster.restart(killed);
@@ -127,7 +127,7 @@ async fn kill_the_leader(host: &Host, cluster: &mut Cluster, recorder: &Recorder
     Recovery {
         killed,
         successor,
-        took,
+        elapsed,
     }
 }
 
@@ -137,17 +137,17 @@ struct Times {
     /// In the order of the kills.
     all: Vec<f64>,
     median: f64,
-    most: f64,
+    max: f64,
 }
 
 impl Times {
     fn of(recoveries: &[Recovery]) -> Times {
-        let all: Vec<f64> = recoveries.iter().map(|r| timeouts(r.took)).collect();
+        let all: Vec<f64> = recoveries.iter().map(|r| timeouts(r.elapsed)).collect();
         let mut sorted = all.clone();
         sorted.sort_unstable_by(f64::total_cmp);
         let median = (sorted[(sorted.len() - 1) / 2] + sorted[sorted.len() / 2]) / 2.0;
-        let most = sorted[sorted.len() - 1];
-        Times { all, median, most }
+        let max = sorted[sorted.len() - 1];
+        Times { all, median, max }
     }
 }
 
@@ -163,9 +163,9 @@ fn summary(times: &Times, history: &[holdfast_sim::check::kv::Operation]) -> Str
         times.all.len(),
         all.join(" "),
         in_ms(&times.median),
-        in_ms(&times.most),
+        in_ms(&times.max),
         times.median,
-        times.most,
+        times.max,
         history.len(),
     )
 }

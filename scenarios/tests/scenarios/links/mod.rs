@@ -25,9 +25,9 @@ const PAGES: usize = 300;
 /// Faults of the site.
 const FAULTS: usize = 100;
 
-fn config(folder: &Path, roots: PathBuf) -> EngineConfig {
+fn config(directory: &Path, roots: PathBuf) -> EngineConfig {
     let mut config = EngineConfig::default();
-    config.node.data = folder.join("data");
+    config.node.data = directory.join("data");
     config.node.listen = ([127, 0, 0, 1], 0).into();
     config.node.peer_listen = ([127, 0, 0, 1], 0).into();
     config.links.roots = Some(roots);
@@ -78,7 +78,7 @@ async fn results(tables: &TablesHandle, id: JobId) -> Vec<LinkResult> {
     }
 }
 
-fn as_truth_says(result: &LinkResult) -> web::Verdict {
+fn model_verdict(result: &LinkResult) -> web::Verdict {
     match result.verdict.expect("it has one") {
         Verdict::Alive => web::Verdict::Alive,
         Verdict::Moved => web::Verdict::Moved,
@@ -100,7 +100,7 @@ fn as_truth_says(result: &LinkResult) -> web::Verdict {
 
 /// URLs that were asked for more than once though each answer to them is the same; how often. Front pages are left out:
 /// they are asked for once more where a host answers everything, to be compared with that.
-fn asked_twice(site: &Loopback) -> BTreeMap<String, u32> {
+fn requested_twice(site: &Loopback) -> BTreeMap<String, u32> {
     let mut counts: BTreeMap<String, u32> = BTreeMap::new();
     for record in site.observed.records() {
         let is_front = record.target == "/";
@@ -121,8 +121,8 @@ fn every_fault_of_the_model_site_is_found_and_nothing_else() {
         .enable_all()
         .build()
         .expect("a runtime");
-    let folder = tempfile::tempdir().expect("a folder");
-    let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
+    let directory = tempfile::tempdir().expect("a folder");
+    let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
     runtime.block_on(async {
         let shape = |addresses| StaticShape {
             pages: PAGES,
@@ -133,12 +133,12 @@ fn every_fault_of_the_model_site_is_found_and_nothing_else() {
         let site = Loopback::start(&host, 0, 1, shape)
             .await
             .expect("it serves");
-        let roots = folder.path().join("roots.pem");
+        let roots = directory.path().join("roots.pem");
         std::fs::write(&roots, &site.authority_pem).expect("it is written");
-        let node = Node::launch(host.clone(), config(folder.path(), roots)).await;
+        let node = Node::launch(host.clone(), config(directory.path(), roots)).await;
         let node = node.expect("it starts");
-        let mut standing = node.tables().standing();
-        let leads = standing.wait_for(|standing| standing.leads).await;
+        let mut status = node.tables().standing();
+        let leads = status.wait_for(|status| status.leads).await;
         leads.expect("it runs");
         let new = NewJob {
             start_urls: vec![site.root().to_owned()],
@@ -150,32 +150,35 @@ fn every_fault_of_the_model_site_is_found_and_nothing_else() {
         };
         let started = host.now();
         let (job, results) = check(node.tables(), &host, new).await;
-        let took = host.now().since(started);
-        println!("{job:#?}\nin {took:?}; {:?}", site.observed.summary());
-        let mut said: BTreeMap<String, web::Verdict> = BTreeMap::new();
-        let mut why: BTreeMap<String, String> = BTreeMap::new();
+        let elapsed = host.now().since(started);
+        println!("{job:#?}\nin {elapsed:?}; {:?}", site.observed.summary());
+        let mut reported: BTreeMap<String, web::Verdict> = BTreeMap::new();
+        let mut reason: BTreeMap<String, String> = BTreeMap::new();
         for result in &results {
-            let verdict = as_truth_says(result);
+            let verdict = model_verdict(result);
             let target = web::normal(&result.target);
-            why.insert(
+            reason.insert(
                 target.clone(),
                 format!("{} {}", result.reason, result.detail),
             );
-            if let Some(before) = said.insert(target.clone(), verdict) {
+            if let Some(before) = reported.insert(target.clone(), verdict) {
                 assert_eq!(before, verdict, "one target, one verdict: {target}");
             }
         }
-        let truth = site.web.truth_of(0);
-        let mismatches = truth.mismatches(&said);
+        let ground_truth = site.web.truth_of(0);
+        let mismatches = ground_truth.mismatches(&reported);
         for mismatch in &mismatches {
-            let why = why.get(&mismatch.target).map_or("", String::as_str);
-            println!("WRONG {mismatch:?} because {why}");
+            let reason = reason.get(&mismatch.target).map_or("", String::as_str);
+            println!("WRONG {mismatch:?} because {reason}");
         }
         for violation in site.observed.violations().iter().take(20) {
             println!("IMPOLITE {violation:?}");
         }
-        for target in said.keys().filter(|target| truth.get(target).is_none()) {
-            println!("UNKNOWN {target} {:?}", said[target]);
+        for target in reported
+            .keys()
+            .filter(|target| ground_truth.get(target).is_none())
+        {
+            println!("UNKNOWN {target} {:?}", reported[target]);
         }
         assert_eq!(mismatches.len(), 0, "verdicts that are wrong");
         let summary = site.observed.summary();
@@ -189,7 +192,7 @@ fn every_fault_of_the_model_site_is_found_and_nothing_else() {
             .filter(|result| result.verdict.is_some_and(Verdict::is_broken));
         assert_eq!(job.broken_count, broken.count() as u64);
         assert_eq!(job.pending, 0);
-        let twice = asked_twice(&site);
+        let twice = requested_twice(&site);
         // The second time with the cookie that the first answer has set; and where a redirect has named a place in a page,
         // it is followed, and the page is a target of its own.
         let expected = ["redirect-loop-same-cookie", "redirect-relative"];

@@ -12,7 +12,7 @@ pub struct Foreign {
     pub name: &'static str,
     process: Child,
     orders: Option<ChildStdin>,
-    answers: BufReader<ChildStdout>,
+    responses: BufReader<ChildStdout>,
 }
 
 impl Foreign {
@@ -34,23 +34,23 @@ impl Foreign {
         let command = command.stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut process = command.spawn().expect("it starts");
         let orders = process.stdin.take();
-        let answers = BufReader::new(process.stdout.take().expect("it is piped"));
+        let responses = BufReader::new(process.stdout.take().expect("it is piped"));
         Foreign {
             name,
             process,
             orders,
-            answers,
+            responses,
         }
     }
 
     /// Tells it to do something.
-    pub fn ask(&mut self, order: Value) -> Value {
+    pub fn call(&mut self, order: Value) -> Value {
         let orders = self.orders.as_mut().expect("it runs");
         writeln!(orders, "{order}").expect("it listens");
         let mut line = String::new();
-        self.answers.read_line(&mut line).expect("it answers");
-        let answer = serde_json::from_str(&line);
-        answer.unwrap_or_else(|error| panic!("{}, asked {order}: {error}: {line:?}", self.name))
+        self.responses.read_line(&mut line).expect("it answers");
+        let response = serde_json::from_str(&line);
+        response.unwrap_or_else(|error| panic!("{}, asked {order}: {error}: {line:?}", self.name))
     }
 }
 

@@ -77,26 +77,26 @@ impl fmt::Display for Families {
 
 /// The conditions under which our nodes meet the others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Meeting {
+enum Conditions {
     /// Without limits, and three of ours are named to each of them, which then has time to get to know more.
     Acquainted,
     /// Under the limits that everybody meets, and each of them, which knows one of ours, asks at once.
     ThirdParty,
 }
 
-impl Meeting {
+impl Conditions {
     fn rates(self) -> RateLimits {
         match self {
-            Meeting::Acquainted => RateLimits::NONE,
-            Meeting::ThirdParty => RateLimits::default(),
+            Conditions::Acquainted => RateLimits::NONE,
+            Conditions::ThirdParty => RateLimits::default(),
         }
     }
 
     /// The number of our nodes that each of theirs is told of.
     fn named(self) -> usize {
         match self {
-            Meeting::Acquainted => 3,
-            Meeting::ThirdParty => 1,
+            Conditions::Acquainted => 3,
+            Conditions::ThirdParty => 1,
         }
     }
 }
@@ -112,9 +112,9 @@ struct Network {
     runtime: Runtime,
     host: Host,
     families: Families,
-    meeting: Meeting,
+    conditions: Conditions,
     kinds: Vec<Kind>,
-    _folder: tempfile::TempDir,
+    _directory: tempfile::TempDir,
 }
 
 impl fmt::Display for Kind {
@@ -127,15 +127,15 @@ impl fmt::Display for Kind {
 }
 
 impl Network {
-    fn new(families: Families, meeting: Meeting) -> Network {
-        let folder = tempfile::tempdir().expect("a folder");
+    fn new(families: Families, conditions: Conditions) -> Network {
+        let directory = tempfile::tempdir().expect("a folder");
         let runtime = Runtime::new().expect("a runtime");
-        let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
+        let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
         let mut settings = Settings {
             nodes: (1..=OURS as u8).map(|n| local(families, n)).collect(),
             ..Settings::default()
         };
-        settings.config.rates = meeting.rates();
+        settings.config.rates = conditions.rates();
         // The ids of those on loopback are whatever they like, and of one network there may be as many as there are:
         // both rules are in force, and make an exception for local addresses (BEP 42).
         settings.config.secure_ids = true;
@@ -147,9 +147,9 @@ impl Network {
             runtime,
             host,
             families,
-            meeting,
+            conditions,
             kinds: vec![Kind::Ours(ours)],
-            _folder: folder,
+            _directory: directory,
         }
     }
 
@@ -169,17 +169,17 @@ impl Network {
             all.collect::<Vec<_>>().join(",")
         };
         let addresses: Vec<String> = (1..=THEIRS as u8).map(listen).collect();
-        foreign.ask(json!({"do": "start", "addresses": addresses}));
-        for node in 0..self.meeting.named() {
+        foreign.call(json!({"do": "start", "addresses": addresses}));
+        for node in 0..self.conditions.named() {
             for seed in self.ours().addresses(node).into_iter().flatten() {
                 let (host, port) = (seed.ip().to_string(), seed.port());
-                foreign.ask(json!({"do": "join", "host": host, "port": port}));
+                foreign.call(json!({"do": "join", "host": host, "port": port}));
             }
         }
-        if self.meeting == Meeting::Acquainted {
+        if self.conditions == Conditions::Acquainted {
             let name = foreign.name;
             self.until(&format!("nodes of {name} know others"), |_| {
-                let counts = foreign.ask(json!({"do": "known"}));
+                let counts = foreign.call(json!({"do": "known"}));
                 let counts = counts["counts"].as_array().expect("a list").clone();
                 counts
                     .iter()
@@ -191,13 +191,13 @@ impl Network {
     }
 
     /// Tries until there is something.
-    fn until<T>(&self, what: &str, mut attempt: impl FnMut(&Network) -> Option<T>) -> T {
+    fn until<T>(&self, description: &str, mut attempt: impl FnMut(&Network) -> Option<T>) -> T {
         let end = self.host.now().saturating_add(TIMEOUT);
         loop {
             if let Some(value) = attempt(self) {
                 return value;
             }
-            assert!(self.host.now() < end, "in vain: {what}");
+            assert!(self.host.now() < end, "in vain: {description}");
             self.runtime
                 .block_on(self.host.sleep(Duration::from_millis(200)));
         }
@@ -207,7 +207,7 @@ impl Network {
     fn until_of<T>(
         &mut self,
         kind: usize,
-        what: &str,
+        description: &str,
         mut attempt: impl FnMut(&Runtime, &mut Kind) -> Option<T>,
     ) -> T {
         let end = self.host.now().saturating_add(TIMEOUT);
@@ -216,7 +216,7 @@ impl Network {
                 return value;
             }
             let name = &self.kinds[kind];
-            assert!(self.host.now() < end, "{name}, in vain: {what}");
+            assert!(self.host.now() < end, "{name}, in vain: {description}");
             self.runtime
                 .block_on(self.host.sleep(Duration::from_millis(200)));
         }
@@ -252,9 +252,9 @@ impl Kind {
                 (put.stored() > 0).then_some(put.target)
             }
             Kind::Theirs(foreign) => {
-                let answer = foreign.ask(json!({"do": "put", "node": WRITER, "text": text}));
-                let target = answer["target"].as_str()?.parse().expect("an id");
-                (answer["stored"].as_u64() > Some(0)).then_some(target)
+                let response = foreign.call(json!({"do": "put", "node": WRITER, "text": text}));
+                let target = response["target"].as_str()?.parse().expect("an id");
+                (response["stored"].as_u64() > Some(0)).then_some(target)
             }
         }
     }
@@ -267,9 +267,9 @@ impl Kind {
             }
             Kind::Theirs(foreign) => {
                 let target = target.to_string();
-                let answer = foreign.ask(json!({"do": "get", "node": READER, "target": target}));
+                let response = foreign.call(json!({"do": "get", "node": READER, "target": target}));
                 // libtorrent tells an empty text when it has found nothing.
-                let text = answer["text"].as_str().filter(|text| !text.is_empty());
+                let text = response["text"].as_str().filter(|text| !text.is_empty());
                 text.map(str::to_owned)
             }
         }
@@ -300,7 +300,7 @@ impl Kind {
                     "text": text,
                     "sequence": sequence,
                 });
-                foreign.ask(order)["stored"].as_u64()?
+                foreign.call(order)["stored"].as_u64()?
             }
         };
         (stored > 0).then_some(())
@@ -319,10 +319,10 @@ impl Kind {
             Kind::Theirs(foreign) => {
                 let key = hex(key.public());
                 let order = json!({"do": "get_signed", "node": READER, "key": key, "salt": SALT});
-                let answer = foreign.ask(order);
+                let response = foreign.call(order);
                 Some((
-                    answer["text"].as_str()?.to_owned(),
-                    answer["sequence"].as_i64()?,
+                    response["text"].as_str()?.to_owned(),
+                    response["sequence"].as_i64()?,
                 ))
             }
         }
@@ -339,7 +339,7 @@ impl Kind {
                 let (node, info_hash) = (WRITER, info_hash.to_string());
                 let order =
                     json!({"do": "announce", "node": node, "info_hash": info_hash, "port": port});
-                foreign.ask(order).get("error").is_none().then_some(())
+                foreign.call(order).get("error").is_none().then_some(())
             }
         }
     }
@@ -353,8 +353,8 @@ impl Kind {
             Kind::Theirs(foreign) => {
                 let info_hash = info_hash.to_string();
                 let order = json!({"do": "peers", "node": READER, "info_hash": info_hash});
-                let answer = foreign.ask(order);
-                let peers = answer["peers"].as_array().cloned().unwrap_or_default();
+                let response = foreign.call(order);
+                let peers = response["peers"].as_array().cloned().unwrap_or_default();
                 let address = |peer: &Value| peer.as_str().expect("text").parse().expect("one");
                 peers.iter().map(address).collect()
             }
@@ -415,7 +415,7 @@ fn has_ipv6(families: Families) -> bool {
 fn what_one_kind_stores_every_kind_finds() {
     let families = Families::V4;
     let foreign = [libtorrent(families), bittorrent_dht()];
-    check(families, Meeting::Acquainted, foreign);
+    check(families, Conditions::Acquainted, foreign);
 }
 
 /// One kind at a time, so that everything that third-party nodes get comes from our nodes.
@@ -423,7 +423,7 @@ fn what_one_kind_stores_every_kind_finds() {
 fn third_party_nodes_find_what_is_stored_and_store_what_is_found() {
     let families = Families::V4;
     for foreign in [libtorrent(families), bittorrent_dht()] {
-        check(families, Meeting::ThirdParty, [foreign]);
+        check(families, Conditions::ThirdParty, [foreign]);
     }
 }
 
@@ -431,7 +431,7 @@ fn third_party_nodes_find_what_is_stored_and_store_what_is_found() {
 fn what_one_kind_stores_every_kind_finds_in_ipv6() {
     let families = Families::V6;
     if has_ipv6(families) {
-        check(families, Meeting::Acquainted, [libtorrent(families)]);
+        check(families, Conditions::Acquainted, [libtorrent(families)]);
     }
 }
 
@@ -440,12 +440,16 @@ fn what_one_kind_stores_every_kind_finds_in_ipv6() {
 fn what_one_kind_stores_every_kind_finds_in_both_families() {
     let families = Families::Both;
     if has_ipv6(families) {
-        check(families, Meeting::Acquainted, [libtorrent(families)]);
+        check(families, Conditions::Acquainted, [libtorrent(families)]);
     }
 }
 
-fn check(families: Families, meeting: Meeting, foreign: impl IntoIterator<Item = Option<Foreign>>) {
-    let mut network = Network::new(families, meeting);
+fn check(
+    families: Families,
+    conditions: Conditions,
+    foreign: impl IntoIterator<Item = Option<Foreign>>,
+) {
+    let mut network = Network::new(families, conditions);
     for foreign in foreign.into_iter().flatten() {
         network.add(foreign);
     }
@@ -457,8 +461,9 @@ fn check(families: Families, meeting: Meeting, foreign: impl IntoIterator<Item =
             kind.put(runtime, &value)
         });
         for reader in 0..kinds {
-            let what = format!("an item of {name} is found");
-            let got = network.until_of(reader, &what, |runtime, kind| kind.get(runtime, put));
+            let description = format!("an item of {name} is found");
+            let got =
+                network.until_of(reader, &description, |runtime, kind| kind.get(runtime, put));
             assert_eq!(got, value, "{}", network.kinds[reader]);
         }
     }
@@ -470,9 +475,9 @@ fn check(families: Families, meeting: Meeting, foreign: impl IntoIterator<Item =
                 kind.put_signed(runtime, &seed, sequence, &value)
             });
             for reader in 0..kinds {
-                let what = format!("the mutable item of {name} is found: {value}");
+                let description = format!("the mutable item of {name} is found: {value}");
                 // Some tell an old one first; in the end there is the newest.
-                network.until_of(reader, &what, |runtime, kind| {
+                network.until_of(reader, &description, |runtime, kind| {
                     let (found, number) = kind.get_signed(runtime, &seed)?;
                     // Who chooses numbers by himself may have needed more than one.
                     (found == value && number >= sequence).then_some(())
@@ -491,8 +496,8 @@ fn check(families: Families, meeting: Meeting, foreign: impl IntoIterator<Item =
         let announced = announced.into_iter().map(|ip| SocketAddr::new(ip, port));
         let announced: Vec<SocketAddr> = announced.collect();
         for reader in 0..kinds {
-            let what = format!("the peer of {name} is found: {announced:?}");
-            network.until_of(reader, &what, |runtime, kind| {
+            let description = format!("the peer of {name} is found: {announced:?}");
+            network.until_of(reader, &description, |runtime, kind| {
                 let found = kind.peers(runtime, info_hash);
                 let is_found = |peer| found.contains(peer);
                 announced.iter().all(is_found).then_some(())

@@ -133,12 +133,16 @@ fn dispatch(catalog: &dyn Catalog, command: Command) -> Result<(), String> {
             print_line(&shrink::smaller(&run, Duration::from_secs(seconds))?)
         }
         Command::Vary(args) => print_line(&vary::vary(catalog, &args)?),
-        Command::Explore { run, port, folder } => {
+        Command::Explore {
+            run,
+            port,
+            folder: directory,
+        } => {
             // Stop serving the page when the parent process exits.
             set_parent_process_death_signal(Some(Signal::TERM))
                 .map_err(|error| error.to_string())?;
             check_names(catalog, &run)?;
-            explore::explore(catalog, run, port, &folder)
+            explore::explore(catalog, run, port, &directory)
         }
     }
 }
@@ -189,7 +193,7 @@ fn run(catalog: &dyn Catalog, args: &RunArgs) -> Result<(), String> {
         setrlimit(Resource::Cpu, limit).map_err(|error| error.to_string())?;
     }
     let lane = args.lane.unwrap_or(Lane::Fast);
-    let one = |lane, source| RunOptions {
+    let run_options = |lane, source| RunOptions {
         lane,
         source,
         events: Vec::new(),
@@ -204,12 +208,12 @@ fn run(catalog: &dyn Catalog, args: &RunArgs) -> Result<(), String> {
             .map_err(|problem| format!("{}: {problem}", path.display()))?;
         let options = RunOptions {
             events: plan.events,
-            ..one(lane, Source::Plan(plan.base))
+            ..run_options(lane, Source::Plan(plan.base))
         };
         return report(catalog, options, args).map(drop);
     }
     if let Some(seed) = args.seed {
-        return report(catalog, one(lane, Source::Seed(seed)), args).map(drop);
+        return report(catalog, run_options(lane, Source::Seed(seed)), args).map(drop);
     }
     let (Some(from), Some(to)) = (args.from, args.to) else {
         return Err(
@@ -224,7 +228,7 @@ fn run(catalog: &dyn Catalog, args: &RunArgs) -> Result<(), String> {
             Order::Forward => from + i,
             Order::Reverse => to - 1 - i,
         };
-        let outcome = report(catalog, one(lane, Source::Seed(seed)), args)?;
+        let outcome = report(catalog, run_options(lane, Source::Seed(seed)), args)?;
         if args.stop_on_failure && outcome.record.failure.is_some() {
             break;
         }
@@ -235,8 +239,8 @@ fn run(catalog: &dyn Catalog, args: &RunArgs) -> Result<(), String> {
 fn check_clients(plan: &FaultPlan, clients: u32) -> Result<(), String> {
     let mut calls = plan.calls.iter().flatten().enumerate();
     match calls.find(|(_, call)| call.client >= clients) {
-        Some((place, call)) => Err(format!(
-            "calls[{place}].client: client {} is out of range; this run has {clients} that a plan can use, numbered from 0",
+        Some((index, call)) => Err(format!(
+            "calls[{index}].client: client {} is out of range; this run has {clients} that a plan can use, numbered from 0",
             call.client
         )),
         None => Ok(()),

@@ -76,18 +76,21 @@ impl Runner {
             Source::Seed(seed) => command.args(["--seed", &seed.to_string()]),
             Source::Plan(_) => command.args(["--replay", "-"]),
         };
-        let wrong = |error: std::io::Error| error.to_string();
+        let describe_error = |error: std::io::Error| error.to_string();
         let child = command.stdin(Stdio::piped()).stdout(Stdio::piped());
-        let mut child = child.stderr(Stdio::piped()).spawn().map_err(wrong)?;
+        let mut child = child
+            .stderr(Stdio::piped())
+            .spawn()
+            .map_err(describe_error)?;
         if let (Source::Plan(plan), Some(input)) = (source, &mut child.stdin) {
             let json = serde_json::to_vec(plan).expect("a plan is plain data");
             // Ignore write errors: a child that exits immediately reports the cause itself.
             let _ = input.write_all(&json);
         }
-        let output = child.wait_with_output().map_err(wrong)?;
+        let output = child.wait_with_output().map_err(describe_error)?;
         serde_json::from_slice(&output.stdout).map_err(|_| {
-            let said = String::from_utf8_lossy(&output.stderr);
-            let last = said.lines().rfind(|line| !line.trim().is_empty());
+            let stderr = String::from_utf8_lossy(&output.stderr);
+            let last = stderr.lines().rfind(|line| !line.trim().is_empty());
             let last = last.unwrap_or("the run exited without output, or timed out");
             last.trim_start_matches("seeds: ").to_owned()
         })

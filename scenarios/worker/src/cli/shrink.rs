@@ -33,8 +33,8 @@ fn trial_seconds(failing: &SeedRecord) -> u64 {
 pub fn smaller(args: &RunArgs, timeout: Duration) -> Result<Shrunk, String> {
     let until = Instant::now() + timeout;
     let runner = Runner::new(args)?;
-    let given = args.replay.as_deref().map(load).transpose()?;
-    let source = match (&given, args.seed) {
+    let loaded = args.replay.as_deref().map(load).transpose()?;
+    let source = match (&loaded, args.seed) {
         (Some(plan), _) => Source::Plan(plan),
         (None, Some(seed)) => Source::Seed(seed),
         (None, None) => return Err("specify a seed with --seed, or a plan with --replay".into()),
@@ -46,19 +46,19 @@ pub fn smaller(args: &RunArgs, timeout: Duration) -> Result<Shrunk, String> {
     let runs = AtomicUsize::new(0);
     let has_time = || Instant::now() < until;
     let small = shrink_plan(&plan, &calls, failure.at_ns, &has_time, &mut |plans| {
-        let (place, (failed_at, seconds)) = first(plans.len(), |place| {
+        let (index, (failed_at, seconds)) = first(plans.len(), |index| {
             let left = until.checked_duration_since(Instant::now())?;
             runs.fetch_add(1, Ordering::Relaxed);
             let seconds = limit.min(left.as_secs() + 1);
-            let record = runner.run(Source::Plan(&plans[place]), seconds).ok()?;
+            let record = runner.run(Source::Plan(&plans[index]), seconds).ok()?;
             let broken = record.failure.as_ref()?;
             // Even a correct system cannot recover if the plan leaves it no time.
             let is_fair =
-                plans[place].liveness_ns > 0 || !RECOVERY.contains(&broken.property.as_str());
+                plans[index].liveness_ns > 0 || !RECOVERY.contains(&broken.property.as_str());
             (is_fair && broken.is_like(&failure)).then_some((broken.at_ns, trial_seconds(&record)))
         })?;
         limit = seconds;
-        Some((place, failed_at))
+        Some((index, failed_at))
     });
     let cpu_ms = cpu_ms().unwrap_or(0);
     let turn = turning_point(&runner, &small, &failure, (2 * limit, until), &runs);
@@ -107,12 +107,12 @@ fn turning_point(
     let failed = runner.run(Source::Plan(plan), seconds).ok()?.failure?;
     let until = until.min(Instant::now() + TURNING);
     let turn = turn(plan, failed.at_ns.min(plan.horizon_ns), &mut |forks| {
-        count(forks.len(), |place| {
+        count(forks.len(), |index| {
             if Instant::now() >= until {
                 return false;
             }
             runs.fetch_add(1, Ordering::Relaxed);
-            let fork = plan.with(|plan| plan.base = forks[place].clone());
+            let fork = plan.with(|plan| plan.base = forks[index].clone());
             let record = runner.run(Source::Plan(&fork), seconds);
             let broken = record.ok().and_then(|record| record.failure);
             broken.is_some_and(|broken| broken.is_like(failure))

@@ -7,7 +7,7 @@ use super::{
 use crate::Catalog;
 use holdfast_record::{Lane, SeedRecord, worker::Varied};
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     plan::Plan,
     search::RareStates,
 };
@@ -93,10 +93,10 @@ fn variant(
     seed: u64,
     plan_of: impl Fn(u64) -> Result<Plan, String>,
 ) -> Result<Plan, String> {
-    let mut draws = Draws::new(seed, Domain::Branch, 0);
-    let gap_ns = draws.magnitude(GAP_NS.start, GAP_NS.end);
+    let mut rng = SeededRng::new(seed, Domain::Branch, 0);
+    let gap_ns = rng.magnitude(GAP_NS.start, GAP_NS.end);
     for _ in 0..DONORS {
-        let other = plan_of(draws.range(0, 1 << 32))?;
+        let other = plan_of(rng.range(0, 1 << 32))?;
         if other.nodes == plan.nodes {
             return Ok(plan.spliced(at_ns, gap_ns, &other));
         }

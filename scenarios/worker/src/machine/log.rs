@@ -94,7 +94,7 @@ impl StepLog {
 pub fn mismatch(expected: &(impl Debug + ?Sized), got: &(impl Debug + ?Sized)) -> String {
     let expected: Vec<char> = format!("{expected:?}").chars().collect();
     let got: Vec<char> = format!("{got:?}").chars().collect();
-    let is_equal = |(one, other): &(&char, &char)| one == other;
+    let is_equal = |(left, other): &(&char, &char)| left == other;
     let prefix = expected.iter().zip(&got).take_while(is_equal).count();
     let ends = expected[prefix..]
         .iter()

@@ -3,7 +3,7 @@
 use super::Machine;
 use holdfast_sim::{
     check::{Violation, panics::without_panic},
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     steps::Steps,
 };
 
@@ -68,12 +68,12 @@ pub trait Workload: Sized {
             let last_recovery = fork(&mut self.machine().draws);
             let mut process = recover(self)?;
 
-            while let Some(mut draws) = steps.next(&mut self.machine().trace) {
+            while let Some(mut rng) = steps.next(&mut self.machine().trace) {
                 // Faults are drawn first, so that they do not depend on how many draws the step takes.
-                let recovery = fork(&mut draws);
-                let is_killed = draws.chance(KILL);
+                let recovery = fork(&mut rng);
+                let is_killed = rng.chance(KILL);
                 let machine = self.machine();
-                machine.draws = draws;
+                machine.draws = rng;
                 machine.advance_to((u64::from(steps.number()) + 1) * Self::STEP_NS);
                 machine.schedule_cut(Self::CUT_IN_STEP, 60);
 
@@ -92,12 +92,12 @@ pub trait Workload: Sized {
     }
 }
 
-fn fork(draws: &mut Draws) -> Draws {
-    Draws::new(draws.bits(), Domain::Workload, 0)
+fn fork(rng: &mut SeededRng) -> SeededRng {
+    SeededRng::new(rng.bits(), Domain::Workload, 0)
 }
 
-fn restart<W: Workload>(workload: &mut W, draws: Draws) -> Result<W::Process, Violation> {
-    workload.machine().draws = draws;
+fn restart<W: Workload>(workload: &mut W, rng: SeededRng) -> Result<W::Process, Violation> {
+    workload.machine().draws = rng;
     workload.machine().end();
     recover(workload)
 }

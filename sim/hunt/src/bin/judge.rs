@@ -5,7 +5,7 @@
     reason = "a command-line tool reads the file that it is given"
 )]
 
-use holdfast_hunt::history::{Level, Outcome, judge, read};
+use holdfast_hunt::history::{Level, Outcome, check, read};
 use holdfast_record::text::decode;
 use std::{io::Read, process::ExitCode};
 
@@ -44,13 +44,16 @@ fn run(file: Option<&str>, level: Option<&str>) -> Result<bool, String> {
     if operations.is_empty() {
         return Err(format!("{file}: the history contains no client operations"));
     }
-    if operations.iter().all(|one| one.outcome != Outcome::Done) {
+    if operations
+        .iter()
+        .all(|operation| operation.outcome != Outcome::Done)
+    {
         return Err(format!(
             "{file}: no operation completed with `ok`, so there is nothing to check"
         ));
     }
-    let judged = judge(&operations);
-    let judgement = judged.map_err(|malformed| format!("{file}, {malformed}"))?;
+    let result = check(&operations);
+    let judgement = result.map_err(|malformed| format!("{file}, {malformed}"))?;
     print!("{judgement}");
     Ok(judgement.level.is_some_and(|holds| holds >= level))
 }

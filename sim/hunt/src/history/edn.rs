@@ -20,7 +20,7 @@ pub(super) fn read(text: &str) -> Result<Vec<(usize, Value)>, Malformed> {
     loop {
         reader.skip_blanks();
         match reader.peek() {
-            None if is_wrapped => return Err(reader.wrong("unterminated list")),
+            None if is_wrapped => return Err(reader.malformed("unterminated list")),
             None => return Ok(values),
             Some(']') if is_wrapped => return Ok(values),
             Some(_) => values.push((reader.line, reader.value(0)?)),
@@ -35,7 +35,7 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    fn wrong(&self, problem: impl Into<String>) -> Malformed {
+    fn malformed(&self, problem: impl Into<String>) -> Malformed {
         Malformed::new(self.line, problem)
     }
 
@@ -67,10 +67,10 @@ impl<'a> Reader<'a> {
 
     fn value(&mut self, depth: usize) -> Result<Value, Malformed> {
         if depth > MAX_DEPTH {
-            return Err(self.wrong("too deeply nested"));
+            return Err(self.malformed("too deeply nested"));
         }
         match self.peek() {
-            None => Err(self.wrong("unexpected end of input")),
+            None => Err(self.malformed("unexpected end of input")),
             Some('"') => self.string().map(Value::String),
             Some('[') => self.list(']', depth).map(Value::Array),
             Some('(') => self.list(')', depth).map(Value::Array),
@@ -95,7 +95,7 @@ impl<'a> Reader<'a> {
         loop {
             self.skip_blanks();
             match self.peek() {
-                None => return Err(self.wrong(format!("`{end}` is missing"))),
+                None => return Err(self.malformed(format!("`{end}` is missing"))),
                 Some(next) if next == end => {
                     self.next();
                     return Ok(values);
@@ -108,7 +108,7 @@ impl<'a> Reader<'a> {
     fn map(&mut self, depth: usize) -> Result<Value, Malformed> {
         let all = self.list('}', depth)?;
         if all.len() % 2 == 1 {
-            return Err(self.wrong("a map has a key without a value"));
+            return Err(self.malformed("a map has a key without a value"));
         }
         let mut map = Map::new();
         let mut all = all.into_iter();
@@ -127,7 +127,7 @@ impl<'a> Reader<'a> {
         let mut string = String::new();
         loop {
             match self.next() {
-                None => return Err(self.wrong("unterminated string")),
+                None => return Err(self.malformed("unterminated string")),
                 Some('"') => return Ok(string),
                 Some('\\') => match self.next() {
                     Some('n') => string.push('\n'),
@@ -156,7 +156,7 @@ impl<'a> Reader<'a> {
         let word = self.word();
         Ok(match word {
             "" => {
-                return Err(self.wrong(format!("unexpected `{}`", self.peek().unwrap_or(' '))));
+                return Err(self.malformed(format!("unexpected `{}`", self.peek().unwrap_or(' '))));
             }
             "nil" => Value::Null,
             "true" => Value::Bool(true),

@@ -32,34 +32,34 @@ impl Graph {
             .min_by_key(Vec::len)
     }
 
-    /// Finds a cycle of edges of the given kinds and of kind `one`, in which no two `one` edges are adjacent.
-    pub(super) fn cycle_without_two(&self, kinds: &[u8], one: u8) -> Option<Vec<(u32, u8)>> {
-        // Merge each `one` edge and its successor into a single step.
+    /// Finds a cycle of edges of the given kinds and of kind `separated`, in which no two `separated` edges are adjacent.
+    pub(super) fn cycle_without_two(&self, kinds: &[u8], separated: u8) -> Option<Vec<(u32, u8)>> {
+        // Merge each `separated` edge and its successor into a single step.
         let mut steps = Graph::default();
         let mut over = BTreeMap::new();
         for (from, edges) in &self.edges {
             for (to, kind) in edges {
                 if kinds.contains(kind) {
                     steps.add(*from, *to, *kind);
-                } else if *kind == one {
+                } else if *kind == separated {
                     for (end, next) in self
                         .after(*to)
                         .iter()
                         .filter(|(_, next)| kinds.contains(next))
                     {
-                        steps.add(*from, *end, one);
+                        steps.add(*from, *end, separated);
                         over.insert((*from, *end), (*to, *next));
                     }
                 }
             }
         }
         let mut all = kinds.to_vec();
-        all.push(one);
+        all.push(separated);
         let short = steps.cycle(&all)?;
         let mut cycle = Vec::new();
         for (index, (from, kind)) in short.iter().enumerate() {
             cycle.push((*from, *kind));
-            if *kind == one {
+            if *kind == separated {
                 let end = short[(index + 1) % short.len()].0;
                 cycle.push(over[&(*from, end)]);
             }
@@ -120,12 +120,12 @@ struct Tarjan {
 }
 
 impl Tarjan {
-    fn enter(&mut self, node: u32, way: &mut Vec<(u32, usize)>) {
+    fn enter(&mut self, node: u32, path: &mut Vec<(u32, usize)>) {
         let number = self.found.len() as u32;
         self.found.insert(node, (number, number));
         self.open.push(node);
         self.is_open.insert(node, true);
-        way.push((node, 0));
+        path.push((node, 0));
     }
 
     fn lower(&mut self, node: u32, to: u32) {
@@ -134,16 +134,16 @@ impl Tarjan {
     }
 
     fn visit(&mut self, graph: &Graph, start: u32, kinds: &[u8]) {
-        let mut way = Vec::new();
-        self.enter(start, &mut way);
-        while let Some((node, index)) = way.pop() {
+        let mut path = Vec::new();
+        self.enter(start, &mut path);
+        while let Some((node, index)) = path.pop() {
             if let Some((next, kind)) = graph.after(node).get(index) {
-                way.push((node, index + 1));
+                path.push((node, index + 1));
                 if !kinds.contains(kind) {
                     continue;
                 }
                 match self.found.get(next) {
-                    None => self.enter(*next, &mut way),
+                    None => self.enter(*next, &mut path),
                     Some((number, _)) if self.is_open[next] => {
                         let number = *number;
                         self.lower(node, number);
@@ -153,7 +153,7 @@ impl Tarjan {
                 continue;
             }
             let (number, lowest) = self.found[&node];
-            if let Some((before, _)) = way.last() {
+            if let Some((before, _)) = path.last() {
                 self.lower(*before, lowest);
             }
             if number == lowest {

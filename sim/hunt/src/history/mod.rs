@@ -11,6 +11,7 @@ mod read;
 mod registers;
 mod transactions;
 
+pub use crate::compat::history_aliases::*;
 pub use read::{Malformed, Operation, Outcome, read};
 
 use std::fmt;
@@ -115,16 +116,16 @@ impl fmt::Display for Judgement {
 ///
 /// # Errors
 /// Fails if an operation has none of these forms.
-pub fn judge(operations: &[Operation]) -> Result<Judgement, Malformed> {
+pub fn check(operations: &[Operation]) -> Result<Judgement, Malformed> {
     let are_transactions = operations.iter().any(|operation| operation.f == "txn");
-    let (level, why) = match are_transactions {
-        true => transactions::judge(operations)?,
-        false => registers::judge(operations)?,
+    let (level, reason) = match are_transactions {
+        true => transactions::check_transactions(operations)?,
+        false => registers::check_registers(operations)?,
     };
     Ok(Judgement {
         operations: operations.len(),
         are_transactions,
         level,
-        why,
+        why: reason,
     })
 }

@@ -191,23 +191,23 @@ fn events(text: &str) -> Result<Vec<(usize, Value)>, Malformed> {
     if !matches!(inner, None | Some('"' | '}')) || first == Some('#') {
         return edn::read(text);
     }
-    let wrong = |line, error: serde_json::Error| {
+    let malformed = |line, error: serde_json::Error| {
         let problem = error.to_string();
         let problem = problem.split(" at line").next().unwrap_or_default();
         Malformed::new(line, format!("column {}: {problem}", error.column()))
     };
     if is_array {
         let all: Vec<&RawValue> =
-            serde_json::from_str(text).map_err(|error| wrong(error.line(), error))?;
+            serde_json::from_str(text).map_err(|error| malformed(error.line(), error))?;
         let (mut line, mut at) = (1, 0);
-        let event = |one: &RawValue| {
-            let from = one.get().as_ptr() as usize - text.as_ptr() as usize;
+        let event = |raw: &RawValue| {
+            let from = raw.get().as_ptr() as usize - text.as_ptr() as usize;
             line += text[at..from].matches('\n').count();
             at = from;
-            let event = serde_json::from_str(one.get());
+            let event = serde_json::from_str(raw.get());
             event
                 .map(|event| (line, event))
-                .map_err(|error| wrong(line, error))
+                .map_err(|error| malformed(line, error))
         };
         return all.into_iter().map(event).collect();
     }
@@ -217,7 +217,7 @@ fn events(text: &str) -> Result<Vec<(usize, Value)>, Malformed> {
         .filter(|(_, line)| !line.trim().is_empty());
     let read = |(n, line)| match serde_json::from_str(line) {
         Ok(event) => Ok((n + 1, event)),
-        Err(error) => Err(wrong(n + 1, error)),
+        Err(error) => Err(malformed(n + 1, error)),
     };
     lines.map(read).collect()
 }

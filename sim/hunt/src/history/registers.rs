@@ -62,12 +62,18 @@ impl Model for Values {
     }
 }
 
-pub(super) fn judge(operations: &[Operation]) -> Result<(Option<Level>, Vec<String>), Malformed> {
+pub(super) fn check_registers(
+    operations: &[Operation],
+) -> Result<(Option<Level>, Vec<String>), Malformed> {
     let mut values = Values(BTreeMap::from([(Value::Null.to_string(), 0)]));
     // A written pair is interpreted as a key and a value.
-    let has_keys = operations
-        .iter()
-        .any(|one| one.f == "write" && one.value.as_array().is_some_and(|pair| pair.len() == 2));
+    let has_keys = operations.iter().any(|operation| {
+        operation.f == "write"
+            && operation
+                .value
+                .as_array()
+                .is_some_and(|pair| pair.len() == 2)
+    });
     let mut registers: BTreeMap<String, Register> = BTreeMap::new();
     for (index, operation) in operations.iter().enumerate() {
         let (key, value) = match (&operation.value, has_keys) {
@@ -113,9 +119,9 @@ pub(super) fn judge(operations: &[Operation]) -> Result<(Option<Level>, Vec<Stri
             call,
         });
     }
-    let mut why = unwritten(operations, &registers);
-    if !why.is_empty() {
-        return Ok((Some(Level::Nothing), why));
+    let mut reason = unwritten(operations, &registers);
+    if !reason.is_empty() {
+        return Ok((Some(Level::Nothing), reason));
     }
     for (key, register) in &registers {
         match check(&values, &register.calls, MAX_STEPS) {
@@ -123,27 +129,27 @@ pub(super) fn judge(operations: &[Operation]) -> Result<(Option<Level>, Vec<Stri
             Verdict::Undecided => return Ok((None, Vec::new())),
             Verdict::Violation { longest, stuck } => {
                 let describe_at = |index: &usize| describe(&operations[register.indexes[*index]]);
-                why.push(match key.as_str() {
+                reason.push(match key.as_str() {
                     "" => "no valid order exists for these operations:".to_owned(),
                     key => format!("register {key}: no valid order exists for these operations:"),
                 });
                 let before = longest.iter().rev().take(3).rev().map(describe_at);
-                why.extend(before.map(|line| format!("  after {line}")));
-                why.push(format!("  {}", describe_at(&stuck)));
+                reason.extend(before.map(|line| format!("  after {line}")));
+                reason.push(format!("  {}", describe_at(&stuck)));
             }
         }
     }
-    let level = match why.is_empty() {
+    let level = match reason.is_empty() {
         true => Level::Strict,
         false if are_sessions_right(operations, &registers) => Level::Sessions,
         false => Level::Nothing,
     };
-    Ok((Some(level), why))
+    Ok((Some(level), reason))
 }
 
 /// Describes reads of values that were never written, or whose write failed.
 fn unwritten(operations: &[Operation], registers: &BTreeMap<String, Register>) -> Vec<String> {
-    let mut why = Vec::new();
+    let mut reason = Vec::new();
     for register in registers.values() {
         let mut written = BTreeSet::from([0]);
         for call in &register.calls {
@@ -155,15 +161,15 @@ fn unwritten(operations: &[Operation], registers: &BTreeMap<String, Register>) -
             if let (Call::Read, Some((_, value))) = (call.call, &call.returned)
                 && !written.contains(value)
             {
-                why.push(format!(
+                reason.push(format!(
                     "read of a value that was never written, or whose write failed: {}",
                     describe(&operations[*index])
                 ));
             }
         }
     }
-    why.truncate(10);
-    why
+    reason.truncate(10);
+    reason
 }
 
 fn describe(operation: &Operation) -> String {

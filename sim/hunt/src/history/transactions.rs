@@ -33,7 +33,7 @@ struct Transaction<'a> {
 
 impl<'a> Transaction<'a> {
     fn of(operation: &'a Operation) -> Result<Self, Malformed> {
-        let wrong = |problem: String| Malformed::new(operation.lines.0, problem);
+        let malformed = |problem: String| Malformed::new(operation.lines.0, problem);
         let steps = operation
             .value
             .as_array()
@@ -43,11 +43,11 @@ impl<'a> Transaction<'a> {
                     "`f` is `{}`: a transactional history may contain only `txn` operations whose value is a list of steps",
                     operation.f
                 );
-                wrong(problem)
+                malformed(problem)
             })?;
         let step = |step: &Value| {
             let Some([kind, key, value]) = step.as_array().map(Vec::as_slice) else {
-                return Err(wrong(format!(
+                return Err(malformed(format!(
                     "invalid step {step}: expected `[kind, key, value]`"
                 )));
             };
@@ -65,7 +65,7 @@ impl<'a> Transaction<'a> {
                 )),
                 "append" => Ok(Step::Append(key, text)),
                 "w" => Ok(Step::Write(key, text)),
-                _ => Err(wrong(format!(
+                _ => Err(malformed(format!(
                     "invalid step kind {kind}: expected r, append or w"
                 ))),
             }
@@ -110,10 +110,12 @@ struct Checker<'a> {
     graph: Graph,
     /// A lost update: several transactions that overwrote the same value.
     lost: Option<Vec<usize>>,
-    why: Vec<String>,
+    reasons: Vec<String>,
 }
 
-pub(super) fn judge(operations: &[Operation]) -> Result<(Option<Level>, Vec<String>), Malformed> {
+pub(super) fn check_transactions(
+    operations: &[Operation],
+) -> Result<(Option<Level>, Vec<String>), Malformed> {
     let transactions = operations.iter().map(Transaction::of);
     let mut checker = Checker {
         transactions: transactions.collect::<Result<_, _>>()?,
@@ -122,19 +124,19 @@ pub(super) fn judge(operations: &[Operation]) -> Result<(Option<Level>, Vec<Stri
         orders: BTreeMap::new(),
         graph: Graph::default(),
         lost: None,
-        why: Vec::new(),
+        reasons: Vec::new(),
     };
     checker.find_writers()?;
     checker.read_orders();
     checker.read_values();
     checker.follow_values();
     checker.follow_time();
-    if !checker.why.is_empty() {
-        return Ok((Some(Level::Nothing), checker.why));
+    if !checker.reasons.is_empty() {
+        return Ok((Some(Level::Nothing), checker.reasons));
     }
     let (level, cycle) = checker.weakest_cycle();
-    checker.why.extend(cycle.into_iter().flatten());
-    Ok((Some(level), checker.why))
+    checker.reasons.extend(cycle.into_iter().flatten());
+    Ok((Some(level), checker.reasons))
 }
 
 impl Checker<'_> {
@@ -174,7 +176,7 @@ impl Checker<'_> {
 
     /// Infers the order of each list. All reads of a list must agree on it.
     fn read_orders(&mut self) {
-        let mut why = Vec::new();
+        let mut reason = Vec::new();
         for transaction in &self.transactions {
             let mut own: BTreeMap<&str, Vec<&String>> = BTreeMap::new();
             for step in &transaction.steps {
@@ -193,7 +195,7 @@ impl Checker<'_> {
                             .all(|(a, b)| a == *b)
                             || read.len() < mine.len()
                         {
-                            why.push(format!(
+                            reason.push(format!(
                                 "transaction does not read its own append: {}",
                                 transaction.describe()
                             ));
@@ -203,7 +205,7 @@ impl Checker<'_> {
                         // The transaction's own elements may come later, if it does not commit at the point where it
                         // appears to.
                         if known[..common] != read[..common] {
-                            why.push(format!(
+                            reason.push(format!(
                                 "incompatible order of elements in {key}: {}",
                                 transaction.describe()
                             ));
@@ -212,7 +214,7 @@ impl Checker<'_> {
                         }
                         let distinct: BTreeSet<_> = read.iter().collect();
                         if distinct.len() < read.len() {
-                            why.push(format!(
+                            reason.push(format!(
                                 "duplicate element in {key}: {}",
                                 transaction.describe()
                             ));
@@ -221,19 +223,19 @@ impl Checker<'_> {
                 }
             }
         }
-        self.why.extend(why);
+        self.reasons.extend(reason);
     }
 
     /// Adds the dependencies implied by reads, and detects reads of values that should not be visible.
     fn read_values(&mut self) {
         let mut edges = Vec::new();
-        let mut why = Vec::new();
+        let mut reason = Vec::new();
         let writer = |key: &str, value: &str| self.writers.get(&(key.to_owned(), value.to_owned()));
         // Consecutive list elements give a write-write dependency.
         for (key, order) in &self.orders {
             for pair in order.windows(2) {
-                if let (Some(one), Some(next)) = (writer(key, &pair[0]), writer(key, &pair[1])) {
-                    edges.push((one.transaction, next.transaction, REPLACED));
+                if let (Some(source), Some(next)) = (writer(key, &pair[0]), writer(key, &pair[1])) {
+                    edges.push((source.transaction, next.transaction, REPLACED));
                 }
             }
         }
@@ -281,8 +283,8 @@ impl Checker<'_> {
             .map(Iterator::collect::<Vec<_>>)
             .find(|by| by.len() > 1);
         for ((key, before), by) in &replaced {
-            if let Some(one) = before.and_then(|before| writer(key, before)) {
-                edges.extend(by.iter().map(|by| (one.transaction, *by, REPLACED)));
+            if let Some(source) = before.and_then(|before| writer(key, before)) {
+                edges.extend(by.iter().map(|by| (source.transaction, *by, REPLACED)));
             }
         }
         for (index, transaction) in self.transactions.iter().enumerate() {
@@ -293,22 +295,22 @@ impl Checker<'_> {
                 let last = values.last().map(String::as_str);
                 if let Some(last) = last {
                     match writer(key, last) {
-                        None => why.push(format!(
+                        None => reason.push(format!(
                             "{last} was never written to {key}: {}",
                             transaction.describe()
                         )),
-                        Some(one) if one.transaction == index => {}
-                        Some(one) => {
-                            let other = &self.transactions[one.transaction];
-                            if !one.is_last {
-                                why.push(format!(
+                        Some(source) if source.transaction == index => {}
+                        Some(source) => {
+                            let other = &self.transactions[source.transaction];
+                            if !source.is_last {
+                                reason.push(format!(
                                     "intermediate read of another transaction: {}",
                                     transaction.describe()
                                 ));
                             }
-                            edges.push((one.transaction, index, READ));
+                            edges.push((source.transaction, index, READ));
                             if other.operation.outcome == Outcome::Failed {
-                                why.push(format!(
+                                reason.push(format!(
                                     "read of an aborted write: {}",
                                     transaction.describe()
                                 ));
@@ -339,7 +341,7 @@ impl Checker<'_> {
                 }
             }
         }
-        self.why.extend(why);
+        self.reasons.extend(reason);
         for (from, to, kind) in edges.into_iter().filter(|(from, to, _)| from != to) {
             self.graph.add(from as u32, to as u32, kind);
         }
@@ -388,13 +390,13 @@ impl Checker<'_> {
             let mut order: Vec<_> = seen.iter().collect();
             order.sort_by_key(|(_, seen)| seen.first_end);
             let latest = order.iter().max_by_key(|(_, seen)| seen.last_call).copied();
-            for (index, (value, one)) in order.iter().enumerate() {
+            for (index, (value, entry)) in order.iter().enumerate() {
                 let others = match order.len() <= MANY_VALUES {
                     true => &order[..],
                     false => &order[index + 1..(index + 2).min(order.len())],
                 };
                 for (other, next) in others.iter().copied().chain(latest) {
-                    if other != *value && one.first_end < next.last_call {
+                    if other != *value && entry.first_end < next.last_call {
                         pairs.insert((value, other, SEEN_LATER_BY_TIME));
                     }
                 }
@@ -492,7 +494,7 @@ impl Checker<'_> {
                 .to_owned(),
         ];
         for (index, kind) in cycle {
-            let why = match *kind {
+            let reason = match *kind {
                 REPLACED => "the next transaction overwrites its write",
                 READ => "the next transaction reads its write",
                 MISSED => "it does not see the next transaction's write",
@@ -503,7 +505,7 @@ impl Checker<'_> {
                 _ => "it completes before the next transaction begins",
             };
             lines.push(format!(
-                "  {}: {why}",
+                "  {}: {reason}",
                 self.transactions[*index as usize].describe()
             ));
         }

@@ -1,10 +1,10 @@
 //! Judging histories: known anomalies, orderly runs, and texts that are none.
 
-use holdfast_hunt::history::{Judgement, Level, judge, read};
+use holdfast_hunt::history::{Judgement, Level, check, read};
 
-fn judged(text: &str) -> Judgement {
+fn check_text(text: &str) -> Judgement {
     let operations = read(text).unwrap_or_else(|malformed| panic!("{malformed}"));
-    judge(&operations).unwrap_or_else(|malformed| panic!("{malformed}"))
+    check(&operations).unwrap_or_else(|malformed| panic!("{malformed}"))
 }
 
 /// Transactions that overlap, with their clients.
@@ -40,7 +40,7 @@ fn anomalies_have_their_levels() {
         (0, r#"[["append","x",1],["r","y",[2]]]"#),
         (1, r#"[["append","y",2],["r","x",[1]]]"#),
     ];
-    let one = [(0, r#"[["append","x",1]]"#)];
+    let append_first = [(0, r#"[["append","x",1]]"#)];
     let other = [(1, r#"[["append","x",2]]"#)];
     let stale = [(1, r#"[["r","x",[]]]"#)];
     let own_stale = [(0, r#"[["r","x",[]]]"#)];
@@ -79,21 +79,25 @@ fn anomalies_have_their_levels() {
             Level::Strict,
             &[&first, &old, &second, &new, &new],
         ),
-        ("in order", Level::Strict, &[&one, &other, &seen]),
-        ("stale read", Level::Sessions, &[&one, &stale]),
-        ("own write unseen", Level::Serializable, &[&one, &own_stale]),
+        ("in order", Level::Strict, &[&append_first, &other, &seen]),
+        ("stale read", Level::Sessions, &[&append_first, &stale]),
+        (
+            "own write unseen",
+            Level::Serializable,
+            &[&append_first, &own_stale],
+        ),
         ("write skew", Level::SnapshotIsolation, &[&write_skew]),
         ("lost update", Level::ReadCommitted, &[&lost_update]),
         ("circular reads", Level::Nothing, &[&circular]),
         (
             "two orders",
             Level::Nothing,
-            &[&one, &other, &seen, &turned],
+            &[&append_first, &other, &seen, &turned],
         ),
         ("never written", Level::Nothing, &[&seen]),
     ];
     for (name, level, rounds) in cases {
-        let judgement = judged(&transactions(rounds));
+        let judgement = check_text(&transactions(rounds));
         assert_eq!(judgement.level, Some(level), "{name}: {judgement}");
         assert_eq!(judgement.why.is_empty(), level == Level::Strict, "{name}");
     }
@@ -105,16 +109,16 @@ fn what_failed_must_not_be_read() {
 {"process": 0, "type": "fail", "f": "txn", "value": [["append", "x", 1]]}
 {"process": 1, "type": "invoke", "f": "txn", "value": [["r", "x", null]]}
 {"process": 1, "type": "ok", "f": "txn", "value": [["r", "x", [1]]]}"#;
-    assert_eq!(judged(text).level, Some(Level::Nothing));
+    assert_eq!(check_text(text).level, Some(Level::Nothing));
     // Of what nobody knows it may have been done.
     assert_eq!(
-        judged(&text.replace("fail", "info")).level,
+        check_text(&text.replace("fail", "info")).level,
         Some(Level::Strict)
     );
 }
 
 #[test]
-fn registers_are_judged_in_json_and_edn() {
+fn registers_are_checked_in_json_and_edn() {
     let edn = "
 {:index 0, :time 1, :type :invoke, :process 0, :f :write, :value [1 5]}
 {:index 1, :time 2, :type :ok, :process 0, :f :write, :value [1 5]}
@@ -123,10 +127,10 @@ fn registers_are_judged_in_json_and_edn() {
 {:index 4, :time 5, :type :ok, :process 1, :f :read, :value [1 VALUE]}
 ";
     assert_eq!(
-        judged(&edn.replace("VALUE", "5")).level,
+        check_text(&edn.replace("VALUE", "5")).level,
         Some(Level::Strict)
     );
-    let stale = judged(&edn.replace("VALUE", "nil"));
+    let stale = check_text(&edn.replace("VALUE", "nil"));
     assert_eq!(stale.level, Some(Level::Sessions), "{stale}");
     assert!(
         stale
@@ -138,16 +142,16 @@ fn registers_are_judged_in_json_and_edn() {
     let lines: Vec<&str> = edn.trim().lines().collect();
     let in_one = format!("[{}]", lines.join(", "));
     assert_eq!(
-        judged(&in_one.replace("VALUE", "nil")).level,
+        check_text(&in_one.replace("VALUE", "nil")).level,
         Some(Level::Sessions)
     );
     let json = r#"[{"process":0,"type":"invoke","f":"cas","value":[null,1]},{"process":0,"type":"ok","f":"cas","value":[null,1]}]"#;
-    assert_eq!(judged(json).level, Some(Level::Strict));
-    assert_eq!(judged("").level, Some(Level::Strict));
+    assert_eq!(check_text(json).level, Some(Level::Strict));
+    assert_eq!(check_text("").level, Some(Level::Strict));
 }
 
 #[test]
-fn what_is_no_history_is_refused_with_its_line() {
+fn what_is_no_history_is_rejected_with_its_line() {
     for (text, problem) in [
         ("{\"process\": 0}\n", "line 1: `type` is missing"),
         ("\n{\"process\": 0,, }\n", "line 2: column 15"),
@@ -170,12 +174,12 @@ fn what_is_no_history_is_refused_with_its_line() {
             "line 2: process 0 invoked `write 1`",
         ),
     ] {
-        let wrong = match read(text) {
-            Ok(operations) => judge(&operations).map(|judgement| judgement.to_string()),
+        let error = match read(text) {
+            Ok(operations) => check(&operations).map(|judgement| judgement.to_string()),
             Err(malformed) => Err(malformed),
         };
-        let wrong = wrong.expect_err(text).to_string();
-        assert!(wrong.contains(problem), "{text}: {wrong}");
+        let error = error.expect_err(text).to_string();
+        assert!(error.contains(problem), "{text}: {error}");
     }
 }
 
@@ -214,12 +218,12 @@ fn orderly(late: Option<u32>) -> String {
 }
 
 #[test]
-fn one_old_answer_among_many_is_found() {
-    let right = judged(&orderly(None));
+fn one_stale_response_among_many_is_found() {
+    let right = check_text(&orderly(None));
     assert_eq!(right.level, Some(Level::Strict), "{right}");
-    let wrong = judged(&orderly(Some(15_001)));
-    assert!(wrong.level < Some(Level::Strict), "{wrong}");
-    assert!(wrong.why.len() < 10, "{wrong}");
+    let stale = check_text(&orderly(Some(15_001)));
+    assert!(stale.level < Some(Level::Strict), "{stale}");
+    assert!(stale.why.len() < 10, "{stale}");
 }
 
 #[test]
@@ -239,15 +243,18 @@ fn names_times_keys_and_fractions_count() {
         ("x", "3.0", 20, true),
     ] {
         let fields = format!(r#""process": 0, "f": "read", "key": "{key}", "value": {value}"#);
-        let judgement = judged(&(write.clone() + &operation(&fields, time)));
+        let judgement = check_text(&(write.clone() + &operation(&fields, time)));
         assert_eq!(
             judgement.level == Some(Level::Strict),
             holds,
             "{fields} at {time}"
         );
     }
-    let said = read(&write.replace("value", "val"))
+    let message = read(&write.replace("value", "val"))
         .unwrap_err()
         .to_string();
-    assert!(said.starts_with("line 1: `value` is missing"), "{said}");
+    assert!(
+        message.starts_with("line 1: `value` is missing"),
+        "{message}"
+    );
 }

@@ -9,7 +9,7 @@ use holdfast_fixtures::skip;
 use std::process::Command;
 
 /// Plays a workload with the node of this folder; what was said, and whether it passed.
-fn play(flags: &[&str], how: &str) -> Option<(String, bool)> {
+fn play(flags: &[&str], mode: &str) -> Option<(String, bool)> {
     if holdfast_fixtures::left_out() {
         return None;
     }
@@ -24,12 +24,12 @@ fn play(flags: &[&str], how: &str) -> Option<(String, bool)> {
     let node = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/node.py");
     let output = Command::new(env!("CARGO_BIN_EXE_maelstrom"))
         .args(flags)
-        .args(["--bin", "python3", "--time-limit", "2", "--", node, how])
+        .args(["--bin", "python3", "--time-limit", "2", "--", node, mode])
         .output()
         .expect("it starts");
-    let said = [output.stdout, output.stderr].concat();
+    let combined = [output.stdout, output.stderr].concat();
     Some((
-        String::from_utf8_lossy(&said).into_owned(),
+        String::from_utf8_lossy(&combined).into_owned(),
         output.status.success(),
     ))
 }
@@ -46,29 +46,32 @@ fn broadcasts_survive_partitions_if_they_are_sent_again() {
         "--nemesis-interval",
         "0.5",
     ];
-    for (how, passes) in [("", true), ("forgetful", false)] {
-        let Some((said, has_passed)) = play(&flags, how) else {
+    for (mode, passes) in [("", true), ("forgetful", false)] {
+        let Some((output, has_passed)) = play(&flags, mode) else {
             return;
         };
-        assert_eq!(has_passed, passes, "{how}: {said}");
-        assert!(passes || said.contains("which was acknowledged"), "{said}");
+        assert_eq!(has_passed, passes, "{mode}: {output}");
+        assert!(
+            passes || output.contains("which was acknowledged"),
+            "{output}"
+        );
     }
 }
 
 #[test]
 fn keys_that_each_node_keeps_for_itself_are_not_linearizable() {
     let flags = ["-w", "lin-kv", "--node-count", "3", "--rate", "200"];
-    for (how, passes) in [("", true), ("alone", false)] {
-        let Some((said, has_passed)) = play(&flags, how) else {
+    for (mode, passes) in [("", true), ("alone", false)] {
+        let Some((output, has_passed)) = play(&flags, mode) else {
             return;
         };
-        assert_eq!(has_passed, passes, "{how}: {said}");
-        assert!(passes || said.contains("not linearizable"), "{said}");
+        assert_eq!(has_passed, passes, "{mode}: {output}");
+        assert!(passes || output.contains("not linearizable"), "{output}");
     }
 }
 
 #[test]
-fn what_is_no_node_is_told() {
+fn a_program_that_is_not_a_node_is_reported() {
     let run = |flags: &[&str]| {
         let output = Command::new(env!("CARGO_BIN_EXE_maelstrom"))
             .args(flags)
@@ -88,8 +91,11 @@ fn what_is_no_node_is_told() {
 }
 
 #[test]
-fn an_answer_of_the_wrong_type_fails() {
-    if let Some((said, has_passed)) = play(&["--workload=echo", "--log-stderr"], "parrot") {
-        assert!(!has_passed && said.contains("expected `echo_ok`"), "{said}");
+fn a_response_of_the_wrong_type_fails() {
+    if let Some((output, has_passed)) = play(&["--workload=echo", "--log-stderr"], "parrot") {
+        assert!(
+            !has_passed && output.contains("expected `echo_ok`"),
+            "{output}"
+        );
     }
 }

@@ -37,7 +37,7 @@ async fn counter(world: World, is_written_first: bool) {
 }
 
 #[test]
-fn a_forgotten_promise_is_found_and_told_in_a_few_lines() {
+fn a_forgotten_promise_is_found_and_reported_in_a_few_lines() {
     let found = hunt(0..200, &menu(1), |world| counter(world, false)).expect("a bug");
     assert_eq!(found.failure.property, "promise");
     assert_eq!(found.faults.1, 1, "{found}");
@@ -53,10 +53,10 @@ fn a_forgotten_promise_is_found_and_told_in_a_few_lines() {
             .contains("promise violated on counter"),
         "{found}"
     );
-    let kept = FaultPlan::from_json("kept", &found.plan.to_json()).expect("a plan");
-    let again = replay(&kept, |world| counter(world, false)).expect("it breaks each time");
+    let reloaded = FaultPlan::from_json("kept", &found.plan.to_json()).expect("a plan");
+    let again = replay(&reloaded, |world| counter(world, false)).expect("it breaks each time");
     assert_eq!(again.failure, found.failure);
-    assert!(replay(&kept, |world| counter(world, true)).is_none());
+    assert!(replay(&reloaded, |world| counter(world, true)).is_none());
 }
 
 #[test]

@@ -14,7 +14,7 @@ fn version(sequence: i64, value: u64) -> Version {
 }
 
 #[test]
-fn a_put_is_done_or_refused_as_the_bep_has_it() {
+fn a_put_is_done_or_rejected_as_the_bep_has_it() {
     let stored = Some(version(5, 1));
     let cas = Some(ErrorCode::CasMismatch);
     let low = Some(ErrorCode::SequenceTooLow);
@@ -50,17 +50,17 @@ impl Case {
         Case(Registers::new(&items, &peers))
     }
 
-    fn ask(&mut self, at: u64, from: u32, call: Call<'_>) {
+    fn query(&mut self, at: u64, from: u32, call: Call<'_>) {
         let query = Query::new(Id::MAX, call);
-        self.0.asked(at, NODE, (from, address(from)), &query);
+        self.0.record_query(at, NODE, (from, address(from)), &query);
     }
 
-    fn answer(&mut self, at: u64, message: Message<'_>) -> Result<(), &'static str> {
+    fn respond(&mut self, at: u64, message: Message<'_>) -> Result<(), &'static str> {
         let mut datagram = Vec::new();
         message.encode(&mut datagram);
         let message = Message::decode(&datagram).expect("it was written");
-        let answered = self.0.answered(at, NODE, &datagram, &message);
-        answered.map(drop).map_err(|(property, _)| property)
+        let result = self.0.check_response(at, NODE, &datagram, &message);
+        result.map(drop).map_err(|(property, _)| property)
     }
 
     fn grant(&mut self, at: u64, from: u32, target: Id) {
@@ -69,10 +69,10 @@ impl Case {
             sequence: None,
             want: None,
         };
-        self.ask(at, from, get);
+        self.query(at, from, get);
         let mut reply = Reply::new(Id::ZERO);
         reply.token = Some(b"token");
-        assert_eq!(self.answer(at, Message::reply(b"t", reply)), Ok(()));
+        assert_eq!(self.respond(at, Message::reply(b"t", reply)), Ok(()));
     }
 
     fn put(&mut self, at: u64, from: u32, is_done: bool) -> Result<(), &'static str> {
@@ -82,12 +82,12 @@ impl Case {
             value,
             mutable: None,
         };
-        self.ask(at, from, Call::Put(put));
+        self.query(at, from, Call::Put(put));
         let message = match is_done {
             true => Message::reply(b"t", Reply::new(Id::ZERO)),
             false => Message::error(b"t", ErrorCode::Protocol.into()),
         };
-        self.answer(at, message)
+        self.respond(at, message)
     }
 }
 
@@ -110,7 +110,7 @@ fn a_token_is_one_addresss_and_good_for_two_periods() {
 }
 
 #[test]
-fn what_is_told_is_what_was_put() {
+fn what_is_returned_is_what_was_put() {
     let mut case = Case::new();
     case.grant(AT, OTHER, target());
     assert_eq!(case.put(AT, OTHER, true), Ok(()));
@@ -119,23 +119,26 @@ fn what_is_told_is_what_was_put() {
         sequence: None,
         want: None,
     };
-    let tell = |case: &mut Case, at: u64, value: Option<&[u8]>| {
-        case.ask(at, OTHER, get);
+    let respond_with = |case: &mut Case, at: u64, value: Option<&[u8]>| {
+        case.query(at, OTHER, get);
         let mut reply = Reply::new(Id::ZERO);
         reply.token = Some(b"token");
         reply.item.value = value.map(|value| Raw::parse(value).expect("a value"));
-        case.answer(at, Message::reply(b"t", reply))
+        case.respond(at, Message::reply(b"t", reply))
     };
-    assert_eq!(tell(&mut case, AT, Some(b"i7e")), Ok(()));
-    assert_eq!(tell(&mut case, AT, Some(b"i8e")), Err("item-told"));
-    assert_eq!(tell(&mut case, AT, None), Err("item-told"));
+    assert_eq!(respond_with(&mut case, AT, Some(b"i7e")), Ok(()));
+    assert_eq!(respond_with(&mut case, AT, Some(b"i8e")), Err("item-told"));
+    assert_eq!(respond_with(&mut case, AT, None), Err("item-told"));
     let late = AT + ItemLimits::default().lifetime;
-    assert_eq!(tell(&mut case, late, Some(b"i7e")), Err("item-told"));
-    assert_eq!(tell(&mut case, late, None), Ok(()));
+    assert_eq!(
+        respond_with(&mut case, late, Some(b"i7e")),
+        Err("item-told")
+    );
+    assert_eq!(respond_with(&mut case, late, None), Ok(()));
 }
 
 #[test]
-fn who_is_told_was_announced_and_is_at_a_port() {
+fn a_returned_peer_was_announced_and_has_a_port() {
     let mut case = Case::new();
     case.grant(AT, OTHER, Id::MAX);
     let announce = Call::AnnouncePeer {
@@ -144,31 +147,34 @@ fn who_is_told_was_announced_and_is_at_a_port() {
         token: b"token",
         is_seed: false,
     };
-    case.ask(AT, OTHER, announce);
+    case.query(AT, OTHER, announce);
     let done = Message::reply(b"t", Reply::new(Id::ZERO));
-    assert_eq!(case.answer(AT, done), Ok(()));
-    let mut tell = |peers: &[SocketAddrV4]| {
+    assert_eq!(case.respond(AT, done), Ok(()));
+    let mut respond_with = |peers: &[SocketAddrV4]| {
         let get = Call::GetPeers {
             info_hash: Id::MAX,
             want: None,
             no_seeds: false,
             scrape: false,
         };
-        case.ask(AT, OTHER, get);
+        case.query(AT, OTHER, get);
         let mut reply = Reply::new(Id::ZERO);
         reply.token = Some(b"token");
         reply.peers = peers.into();
-        case.answer(AT, Message::reply(b"t", reply))
+        case.respond(AT, Message::reply(b"t", reply))
     };
-    assert_eq!(tell(&[address(OTHER)]), Ok(()));
-    assert_eq!(tell(&[]), Err("peers-told"));
+    assert_eq!(respond_with(&[address(OTHER)]), Ok(()));
+    assert_eq!(respond_with(&[]), Err("peers-told"));
     let nowhere = SocketAddrV4::new(*address(OTHER).ip(), 0);
-    assert_eq!(tell(&[nowhere]), Err("peers-told"));
-    assert_eq!(tell(&[address(OTHER), address(7)]), Err("peers-told"));
+    assert_eq!(respond_with(&[nowhere]), Err("peers-told"));
+    assert_eq!(
+        respond_with(&[address(OTHER), address(7)]),
+        Err("peers-told")
+    );
 }
 
 #[test]
-fn a_write_that_is_not_answered_is_seen() {
+fn a_write_without_a_response_is_seen() {
     let mut case = Case::new();
     assert_eq!(case.0.turn(), Ok(()));
     let value = Raw::parse(b"i7e").expect("a value");
@@ -177,6 +183,6 @@ fn a_write_that_is_not_answered_is_seen() {
         value,
         mutable: None,
     };
-    case.ask(AT, OTHER, Call::Put(put));
+    case.query(AT, OTHER, Call::Put(put));
     assert!(case.0.turn().is_err() && case.0.turn().is_ok());
 }

@@ -112,8 +112,9 @@ impl Parser {
     fn body(&mut self, bytes: &[u8], remaining: usize) -> Parsed {
         let length = remaining.min(bytes.len());
         // One more byte shows whether the excerpt is complete.
-        let room = EXCERPT_BYTES + 1 - self.excerpt.len();
-        self.excerpt.extend_from_slice(&bytes[..length.min(room)]);
+        let capacity = EXCERPT_BYTES + 1 - self.excerpt.len();
+        self.excerpt
+            .extend_from_slice(&bytes[..length.min(capacity)]);
         if length < remaining {
             self.state = State::Body(remaining - length);
             return Parsed::Consumed(length, None);
@@ -140,7 +141,7 @@ fn chunk_size(line: &str) -> Option<State> {
 /// Returns the start of a text on one line.
 fn excerpt(bytes: &[u8]) -> String {
     let start = &bytes[..bytes.len().min(EXCERPT_BYTES)];
-    let text = start.utf8_chunks().next().map_or("", |it| it.valid());
+    let text = start.utf8_chunks().next().map_or("", |chunk| chunk.valid());
     // The excerpt may end inside a character, which has up to four bytes.
     let is_text =
         start.len() - text.len() < 4 && text.chars().all(|c| !c.is_control() || c.is_whitespace());

@@ -68,7 +68,10 @@ impl Decoder {
         if !messages.is_empty() {
             return format!("{}, {size} bytes", messages.join("; "));
         }
-        let protocols = self.directions.each_ref().map(|it| &it.protocol);
+        let protocols = self
+            .directions
+            .each_ref()
+            .map(|direction| &direction.protocol);
         let part = match (protocols[from as usize], protocols[0]) {
             (Protocol::Http1(_), _) => "part of an HTTP message",
             (Protocol::Http2(_), _) => "part of an HTTP/2 frame",

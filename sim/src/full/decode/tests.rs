@@ -1,5 +1,5 @@
 use super::*;
-use crate::draw::{Domain, Draws};
+use crate::draw::{Domain, SeededRng};
 
 const REQUESTS: &[u8] = b"PUT /a HTTP/1.1\r\nContent-Length: 6\r\n\r\nx\n  y.\
     POST /b HTTP/1.1\r\ntransfer-encoding: chunked\r\n\r\n2\r\nab\r\n0\r\n\r\n\
@@ -66,11 +66,11 @@ fn peer_stream() -> Vec<u8> {
     bytes
 }
 
-fn split<'a>(mut bytes: &'a [u8], draws: &mut Draws) -> Vec<&'a [u8]> {
-    let limit = draws.range(2, 100);
+fn split<'a>(mut bytes: &'a [u8], rng: &mut SeededRng) -> Vec<&'a [u8]> {
+    let limit = rng.range(2, 100);
     let mut segments = Vec::new();
     while !bytes.is_empty() {
-        let length = bytes.len().min(draws.range(1, limit) as usize);
+        let length = bytes.len().min(rng.range(1, limit) as usize);
         segments.extend(bytes.split_off(..length));
     }
     segments
@@ -81,7 +81,8 @@ fn any_split_of_a_stream_gives_the_same_messages() {
     for (bytes, expected) in streams() {
         for seed in 0..200 {
             let mut decoder = Decoder::default();
-            let segments = split(&bytes, &mut Draws::new(seed, Domain::Workload, 0)).into_iter();
+            let segments =
+                split(&bytes, &mut SeededRng::new(seed, Domain::Workload, 0)).into_iter();
             let messages = segments.flat_map(|segment| decoder.messages(End::Client, segment));
             assert_eq!(Vec::from_iter(messages), expected, "seed {seed}");
         }
@@ -92,13 +93,13 @@ fn any_split_of_a_stream_gives_the_same_messages() {
 fn a_corrupt_stream_is_still_labelled_with_its_size() {
     for (valid, _) in streams() {
         for seed in 0..500 {
-            let mut draws = Draws::new(seed, Domain::Workload, 0);
+            let mut rng = SeededRng::new(seed, Domain::Workload, 0);
             let mut bytes = valid.clone();
-            for _ in 0..1 << draws.range(0, 9) {
-                bytes[draws.range(0, valid.len() as u64) as usize] = draws.bits() as u8;
+            for _ in 0..1 << rng.range(0, 9) {
+                bytes[rng.range(0, valid.len() as u64) as usize] = rng.bits() as u8;
             }
             let mut decoder = Decoder::default();
-            for segment in split(&bytes, &mut draws) {
+            for segment in split(&bytes, &mut rng) {
                 let size = format!("{} bytes", segment.len());
                 for end in End::BOTH {
                     assert!(decoder.label(end, segment).ends_with(&size), "seed {seed}");

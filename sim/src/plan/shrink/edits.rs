@@ -55,7 +55,7 @@ pub(super) fn merged(plan: &Plan, first: usize, second: usize) -> Vec<Plan> {
 }
 
 /// Returns the plan without any fault.
-pub(super) fn calm(plan: &Plan) -> Plan {
+pub(super) fn without_faults(plan: &Plan) -> Plan {
     plan.with(|plan| {
         plan.faults.clear();
         plan.events.clear();

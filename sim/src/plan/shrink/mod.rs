@@ -5,7 +5,7 @@ mod edits;
 mod tests;
 
 use super::{FaultPlan, Plan, SwarmOption};
-use edits::{SIMPLIFICATIONS, among, calm, fewer_targets, merged};
+use edits::{SIMPLIFICATIONS, among, fewer_targets, merged, without_faults};
 use holdfast_record::{Lane, PlannedCall};
 use std::collections::BTreeSet;
 
@@ -101,7 +101,9 @@ pub fn shrink_plan(
     };
     // The set-up or the final checks may fail by themselves, and a run without load is the cheapest.
     if !calls.is_empty() {
-        shrinker.attempt(vec![calm(plan).with(|plan| plan.calls = Some(Vec::new()))]);
+        shrinker.attempt(vec![
+            without_faults(plan).with(|plan| plan.calls = Some(Vec::new())),
+        ]);
     }
     // Pin the calls first, while the run is still exactly the one that made them.
     if shrinker.plan.calls.is_none() && !calls.is_empty() {
@@ -238,8 +240,8 @@ impl Shrinker<'_, '_> {
         for plan in plans {
             // Changing only the seed offset does not shrink the plan.
             let step = u32::from(plan != self.plan);
-            let offset = |course| plan.luck.wrapping_add(course * step);
-            all.extend((0..courses).map(|course| plan.with(|plan| plan.luck = offset(course))));
+            let offset = |variant| plan.luck.wrapping_add(variant * step);
+            all.extend((0..courses).map(|variant| plan.with(|plan| plan.luck = offset(variant))));
         }
         self.attempt(all).map(|index| index / courses as usize)
     }
@@ -290,10 +292,10 @@ impl Shrinker<'_, '_> {
     /// Tries the run without any fault, on one node and on all. A logic bug needs no faults, and such runs are the
     /// fastest and the least sensitive to timing.
     fn remove_all_faults(&mut self) {
-        let calm = calm(&self.plan);
-        let alone = among(&calm, calm.spares + 1);
-        let with_events = calm.with(|plan| plan.events.clone_from(&self.plan.events));
-        self.attempt(vec![alone, calm, with_events]);
+        let fault_free = without_faults(&self.plan);
+        let single_node = among(&fault_free, fault_free.spares + 1);
+        let with_events = fault_free.with(|plan| plan.events.clone_from(&self.plan.events));
+        self.attempt(vec![single_node, fault_free, with_events]);
     }
 
     fn leave_out_faults(&mut self, effort: Effort) {
@@ -319,11 +321,11 @@ impl Shrinker<'_, '_> {
             Vec::from_iter(BTreeSet::from_iter(clients))
         };
         let with = |plan: &Plan, clients: Vec<u32>| {
-            let is_kept = |call: &PlannedCall| clients.contains(&call.client);
+            let is_retained = |call: &PlannedCall| clients.contains(&call.client);
             plan.with(|plan| {
                 plan.calls
                     .iter_mut()
-                    .for_each(|calls| calls.retain(is_kept))
+                    .for_each(|calls| calls.retain(is_retained))
             })
         };
         if clients(&self.plan).len() > 1 {
@@ -352,9 +354,9 @@ impl Shrinker<'_, '_> {
                 // Multiples of the golden ratio spread the first part of each restart evenly over the list.
                 let shift = all.len() * (self.restarts * 618 % 1_000) / 1_000;
                 let without = |from: usize| {
-                    let is_kept =
+                    let is_retained =
                         |index| !(from..from + length).contains(&((index + shift) % all.len()));
-                    let rest = (0..all.len()).filter(|index| is_kept(*index));
+                    let rest = (0..all.len()).filter(|index| is_retained(*index));
                     with(&self.plan, rest.map(|index| all[index].clone()).collect())
                 };
                 let plans: Vec<_> = (at..all.len())
@@ -392,8 +394,8 @@ impl Shrinker<'_, '_> {
     }
 
     fn leave_out_nodes(&mut self, courses: u32) {
-        let least = self.plan.spares + 1;
-        let sizes = least..self.plan.nodes;
+        let min_nodes = self.plan.spares + 1;
+        let sizes = min_nodes..self.plan.nodes;
         let step = sizes.len().div_ceil(WIDTH).max(1);
         let plans = sizes.step_by(step);
         let plans = plans.map(|nodes| among(&self.plan, nodes)).collect();

@@ -10,12 +10,12 @@ fn fails(plan: &FaultPlan) -> Option<u64> {
         matches!(&fault.kind, FaultKind::Kill { targets } if targets.contains(&Target::Leader))
     })?;
     let calls = plan.calls.as_deref().unwrap_or_default();
-    let made = |number: u32| {
+    let find_call = |number: u32| {
         calls
             .iter()
             .find(|call| call.client == 1 && call.number == number)
     };
-    let (first, second) = (made(7)?, made(9)?);
+    let (first, second) = (find_call(7)?, find_call(9)?);
     let cut = plan.faults.iter().find(|fault| {
         matches!(&fault.kind, FaultKind::PowerCut { .. }) && fault.at_ns > killed.at_ns
     })?;

@@ -23,7 +23,7 @@ impl Clocks {
             return Some(process.clocks());
         }
         // A task of a `Host`, such as those of the Holdfast nodes.
-        if let Some((now, wall)) = ProcessContext::current().and_then(|it| it.clocks()) {
+        if let Some((now, wall)) = ProcessContext::current().and_then(|context| context.clocks()) {
             return Some(Clocks {
                 monotonic: Clocks::BOOT + now.since(Moment::ORIGIN),
                 wall: Duration::from_nanos(wall.as_nanos()),

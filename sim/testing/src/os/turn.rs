@@ -9,7 +9,7 @@ use std::{
 };
 
 const EMPTY: u32 = 0;
-const GIVEN: u32 = 1;
+const GRANTED: u32 = 1;
 /// The owner waits in the kernel.
 const AWAITED: u32 = 2;
 
@@ -31,7 +31,7 @@ impl Turn {
 
     /// Lets the owner run. The caller must not touch shared state until it has taken its own turn again.
     pub fn give(&self) {
-        if self.0.swap(GIVEN, Ordering::Release) == AWAITED {
+        if self.0.swap(GRANTED, Ordering::Release) == AWAITED {
             self.futex(FUTEX_WAKE, 1, None);
         }
     }
@@ -61,7 +61,7 @@ impl Turn {
 
     /// Returns false after the timeout.
     fn take_within(&self, timeout: Option<&timespec>) -> bool {
-        while self.0.swap(AWAITED, Ordering::Acquire) != GIVEN {
+        while self.0.swap(AWAITED, Ordering::Acquire) != GRANTED {
             let result = self.futex(FUTEX_WAIT, AWAITED, timeout);
             if result < 0 && io::Error::last_os_error().kind() == io::ErrorKind::TimedOut {
                 return false;

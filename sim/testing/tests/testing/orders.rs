@@ -54,7 +54,7 @@ async fn shop(transfer_id: TransferId) {
 }
 
 /// Returns whether the shop has confirmed the order.
-async fn place(order: u64) -> std::io::Result<bool> {
+async fn submit(order: u64) -> std::io::Result<bool> {
     let mut stream = TcpStream::connect("shop:80").await?;
     let request =
         format!("POST /orders/{order} HTTP/1.1\r\nHost: shop\r\nConnection: close\r\n\r\n");
@@ -83,7 +83,7 @@ async fn customer() {
     let (mut placed, mut confirmed) = (0, 0);
     let mut orders = steps(Duration::from_millis(250));
     while let Some(order) = orders.next().await {
-        let result = timeout(Duration::from_secs(5), place(order)).await;
+        let result = timeout(Duration::from_secs(5), submit(order)).await;
         note(format!("order {order}: {result:?}"));
         placed += 1;
         confirmed += u64::from(matches!(result, Ok(Ok(true))));

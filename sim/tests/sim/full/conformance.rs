@@ -39,7 +39,7 @@ fn the_simulated_host_keeps_every_promise() {
     let mut broken = Vec::new();
     for (name, check) in checks() {
         for company in [Company::Alone, Company::WithAnother] {
-            let bad = (0..5).find(|seed| !keeps(check, calm(*seed), company));
+            let bad = (0..5).find(|seed| !keeps(check, quiet_settings(*seed), company));
             broken.extend(bad.map(|seed| (name, company, seed)));
         }
     }

@@ -39,7 +39,7 @@ async fn exchange(world: World) -> Vec<u32> {
 
 #[test]
 fn a_quiet_network_carries_each_once_and_in_order() {
-    let ended = simulate(calm(1), exchange);
+    let ended = simulate(quiet_settings(1), exchange);
     assert_eq!(ended.output.unwrap(), (0..500).collect::<Vec<_>>());
     assert_eq!(ended.counts.datagrams, 500);
 }
@@ -59,7 +59,7 @@ fn a_rough_one_loses_doubles_and_reorders() {
 
 #[test]
 fn a_socket_holds_so_many_and_no_more() {
-    let ended = simulate(calm(1), |world| async move {
+    let ended = simulate(quiet_settings(1), |world| async move {
         let (sender, receiver) = pair(&world).await;
         for number in 0..1_500u32 {
             sender
@@ -75,8 +75,8 @@ fn a_socket_holds_so_many_and_no_more() {
 }
 
 #[test]
-fn too_large_a_datagram_is_refused() {
-    simulate(calm(1), |world| async move {
+fn too_large_a_datagram_is_rejected() {
+    simulate(quiet_settings(1), |world| async move {
         let (sender, _receiver) = pair(&world).await;
         let error = sender.send_to(&vec![0; 65_508], address(1)).await;
         assert_eq!(error.unwrap_err().kind(), ErrorKind::InvalidInput);
@@ -86,7 +86,7 @@ fn too_large_a_datagram_is_refused() {
 
 #[test]
 fn what_a_dead_machine_had_in_its_queue_is_gone() {
-    simulate(calm(1), |world| async move {
+    simulate(quiet_settings(1), |world| async move {
         let (sender, receiver) = pair(&world).await;
         sender.send_to(b"lost", address(1)).await.unwrap();
         world.sleep(Duration::from_secs(1)).await;

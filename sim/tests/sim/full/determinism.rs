@@ -1,6 +1,6 @@
 use super::*;
 use holdfast_host::{OpenMode, write_all_at};
-use holdfast_sim::draw::{Domain, Draws};
+use holdfast_sim::draw::{Domain, SeededRng};
 use std::{path::Path, time::Duration};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -25,12 +25,12 @@ fn storm(seed: u64) -> Ended<u64> {
         let clients: Vec<_> = (0..6)
             .map(|number| client.spawn("client", talker(client.clone(), number)))
             .collect();
-        let mut draws = Draws::new(seed, Domain::Scenario, 0);
+        let mut rng = SeededRng::new(seed, Domain::Scenario, 0);
         for _ in 0..30 {
             world
-                .sleep(Duration::from_millis(draws.range(50, 1_500)))
+                .sleep(Duration::from_millis(rng.range(50, 1_500)))
                 .await;
-            strike(&world, &mut draws).await;
+            strike(&world, &mut rng).await;
         }
         let mut ends = 0;
         for task in clients {
@@ -41,18 +41,18 @@ fn storm(seed: u64) -> Ended<u64> {
     })
 }
 
-async fn strike(world: &World, draws: &mut Draws) {
-    let node = draws.range(0, u64::from(NODES)) as u32;
-    let kind = draws.range(0, 5);
+async fn strike(world: &World, rng: &mut SeededRng) {
+    let node = rng.range(0, u64::from(NODES)) as u32;
+    let kind = rng.range(0, 5);
     match kind {
         0 => world.kill(node),
         1 => world.power_cut(node),
         2 => world.pause(node),
         3 => isolate(world, node),
-        _ => world.crash_at_disk_op(node, draws.range(0, 20)),
+        _ => world.crash_at_disk_op(node, rng.range(0, 20)),
     }
     world
-        .sleep(Duration::from_millis(draws.range(1, 3_000)))
+        .sleep(Duration::from_millis(rng.range(1, 3_000)))
         .await;
     match kind {
         2 => world.resume(node),
@@ -105,17 +105,17 @@ async fn talker(host: Host, number: u32) {
             .send_to(&[number as u8; 100], address(target))
             .await
             .unwrap();
-        let talk = async {
+        let exchange = async {
             let mut stream = host.network.connect(address(target)).await?;
-            let mut answer = vec![0; size];
+            let mut response = vec![0; size];
             for _ in 0..5 {
                 stream.write_all(&vec![number as u8; size]).await?;
-                stream.read_exact(&mut answer).await?;
+                stream.read_exact(&mut response).await?;
             }
             std::io::Result::Ok(())
         };
         // However it ends: refused, reset, too late, or well.
-        let _ = host.timeout(SECOND, talk).await;
+        let _ = host.timeout(SECOND, exchange).await;
         host.sleep(Duration::from_millis(rng.random_range(1..1_000)))
             .await;
     }
@@ -128,7 +128,7 @@ fn child() {
     let seed = processes::seed();
     let storm = storm(seed);
     let planned = simulate(Settings::new(plans::drawn(seed), 2), plans::ledger);
-    processes::tell(&format!(
+    processes::report_outcome(&format!(
         "{:016x} {:?} {:016x} {:?}",
         storm.trace_hash, storm.counts, planned.trace_hash, planned.counts
     ));
@@ -142,9 +142,9 @@ fn equal_in_two_processes() {
 #[test]
 fn equal_in_one_process_in_any_order() {
     let hash = |seed| storm(seed).trace_hash;
-    let (one, two) = (hash(1), hash(2));
+    let (first, two) = (hash(1), hash(2));
     assert_eq!(hash(2), two);
-    assert_eq!(hash(1), one);
+    assert_eq!(hash(1), first);
 }
 
 #[test]

@@ -29,7 +29,7 @@ fn read(disk: &mut dyn Disk, name: &str) -> io::Result<Vec<u8>> {
 
 /// What is left of a durable and of an unsynced file after `death` and a restart.
 fn survivors(seed: u64, death: fn(&World)) -> (Vec<u8>, Option<Vec<u8>>) {
-    simulate(calm(seed), move |world| async move {
+    simulate(quiet_settings(seed), move |world| async move {
         let host = world.host(idle(&world, 0));
         host.blocking(|disk| {
             write(disk, "durable", &[1; 5_000], true).unwrap();
@@ -58,18 +58,18 @@ fn a_kill_loses_no_byte() {
 
 #[test]
 fn a_power_cut_keeps_only_what_was_synced() {
-    let mut damaged = 0;
+    let mut corrupted = 0;
     for seed in 0..20 {
         let (durable, hoped) = survivors(seed, |world| world.power_cut(0));
         assert_eq!(durable, [1; 5_000]);
-        damaged += u32::from(hoped != Some(vec![2; 5_000]));
+        corrupted += u32::from(hoped != Some(vec![2; 5_000]));
     }
-    assert!(damaged > 10, "unsynced bytes survived nearly always");
+    assert!(corrupted > 10, "unsynced bytes survived nearly always");
 }
 
 #[test]
 fn jobs_take_the_devices_time_one_after_the_other() {
-    let mut settings = calm(1);
+    let mut settings = quiet_settings(1);
     settings.plan.disk.sync_min_ns = 10_000_000;
     settings.plan.disk.sync_tail_ns = 1;
     simulate(settings, |world| async move {
@@ -92,8 +92,11 @@ fn jobs_take_the_devices_time_one_after_the_other() {
         for job in jobs {
             job.await;
         }
-        let took = world.now();
-        assert!(took >= SECOND / 10 && took < SECOND / 9, "{took:?}");
+        let elapsed = world.now();
+        assert!(
+            elapsed >= SECOND / 10 && elapsed < SECOND / 9,
+            "{elapsed:?}"
+        );
     });
 }
 
@@ -102,8 +105,8 @@ async fn appender(host: Host, reported: Arc<AtomicU32>) {
     loop {
         let next = host
             .blocking(|disk| -> io::Result<u32> {
-                let kept = read(disk, "log").unwrap_or_default();
-                let next = kept.len() as u32 / 4;
+                let persisted = read(disk, "log").unwrap_or_default();
+                let next = persisted.len() as u32 / 4;
                 let file = disk.open(Path::new("log"), OpenMode::Create)?;
                 write_all_at(disk, file, u64::from(next) * 4, &next.to_le_bytes())?;
                 disk.sync(file)?;
@@ -125,15 +128,15 @@ fn power_fails_between_any_two_operations_and_nothing_reported_is_lost() {
         let reported = Arc::new(AtomicU32::new(0));
         let seen = reported.clone();
         simulate(
-            calm(u64::from(operations as u32)),
+            quiet_settings(u64::from(operations as u32)),
             move |world| async move {
                 world.machine(&name(0), move |host| appender(host, reported.clone()));
                 world.crash_at_disk_op(0, operations);
                 world.sleep(SECOND).await;
                 assert!(!world.is_running(0), "the power has failed");
                 let before = seen.load(Relaxed);
-                let kept = world.disk(0, |disk| read(disk, "log")).unwrap_or_default();
-                assert!(kept.len() / 4 >= before as usize, "{operations}: lost");
+                let persisted = world.disk(0, |disk| read(disk, "log")).unwrap_or_default();
+                assert!(persisted.len() / 4 >= before as usize, "{operations}: lost");
                 world.restart(0);
                 world.sleep(SECOND).await;
                 assert!(seen.load(Relaxed) > before, "life goes on");
@@ -146,7 +149,7 @@ fn power_fails_between_any_two_operations_and_nothing_reported_is_lost() {
 fn a_machine_goes_on_while_power_fails_in_its_disk() {
     let mut late = 0;
     for seed in 0..20 {
-        let mut settings = calm(seed);
+        let mut settings = quiet_settings(seed);
         settings.plan.disk.sync_min_ns = 10_000_000;
         settings.plan.disk.sync_tail_ns = 1;
         late += simulate(settings, |world| async move {
@@ -181,7 +184,7 @@ fn a_machine_goes_on_while_power_fails_in_its_disk() {
 
 #[test]
 fn files_and_locks_of_a_dead_process_are_closed() {
-    simulate(calm(1), |world| async move {
+    simulate(quiet_settings(1), |world| async move {
         let host = world.host(idle(&world, 0));
         let lock = Path::new("lock");
         let (file, again) = host

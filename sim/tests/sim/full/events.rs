@@ -127,8 +127,8 @@ fn a_plan_selects_steps_without_changing_them() {
             let outside = world.clone();
             let client = world.client("client", move |_| async move {
                 let mut steps = outside.steps(500..1_000);
-                while let Some(mut draws) = steps.next().await {
-                    outside.log_call(outside.now(), || format!("put {}", draws.bits()));
+                while let Some(mut rng) = steps.next().await {
+                    outside.log_call(outside.now(), || format!("put {}", rng.bits()));
                 }
                 outside.now()
             });
@@ -136,8 +136,8 @@ fn a_plan_selects_steps_without_changing_them() {
         });
         let timeline = ended.timeline.unwrap();
         let is_call = |event: &TimelineEvent| matches!(event, TimelineEvent::Operation { .. });
-        let made: Vec<_> = timeline.events.into_iter().filter(is_call).collect();
-        (made, timeline.calls)
+        let calls: Vec<_> = timeline.events.into_iter().filter(is_call).collect();
+        (calls, timeline.calls)
     };
     let mut plan = plan([]).base;
     let (all, calls) = run(plan.clone());

@@ -8,7 +8,7 @@ use holdfast_http::{
     rt::{HostExecutor, HostIo, HostTimer},
     tls::{self, Roots},
 };
-use holdfast_sim::draw::{Domain, Draws, bytes_hash};
+use holdfast_sim::draw::{Domain, SeededRng, bytes_hash};
 use http_body_util::Full;
 use hyper::{
     body::Incoming,
@@ -55,7 +55,7 @@ fn papers() -> Papers {
 }
 
 /// Answers `/SIZE/STEP` with so many bytes, redirected that many times.
-async fn answer(request: HttpRequest<Incoming>) -> Result<HttpResponse<Full<Bytes>>, Infallible> {
+async fn respond(request: HttpRequest<Incoming>) -> Result<HttpResponse<Full<Bytes>>, Infallible> {
     let mut parts = request.uri().path()[1..].split('/');
     let mut number = || parts.next().and_then(|part| part.parse().ok()).unwrap_or(0);
     let (size, steps): (usize, usize) = (number(), number());
@@ -81,7 +81,7 @@ async fn speak(host: Host, stream: impl AsyncRead + AsyncWrite + Unpin, is_http2
                 .timer(timer)
                 .header_read_timeout(30 * SECOND)
                 .auto_date_header(false)
-                .serve_connection(io, service_fn(answer))
+                .serve_connection(io, service_fn(respond))
                 .await
         }
         true => {
@@ -89,7 +89,7 @@ async fn speak(host: Host, stream: impl AsyncRead + AsyncWrite + Unpin, is_http2
                 .timer(timer)
                 .auto_date_header(false)
                 .keep_alive_interval(20 * SECOND)
-                .serve_connection(io, service_fn(answer))
+                .serve_connection(io, service_fn(respond))
                 .await
         }
     };
@@ -181,7 +181,7 @@ struct Weather {
     /// Failures, by name.
     failed: std::collections::BTreeMap<&'static str, u32>,
     /// A hash over what each request came to and when.
-    told: u64,
+    outcome_hash: u64,
 }
 
 /// Requests of all kinds on a bad network, while the server is killed, loses power and is cut off.
@@ -192,15 +192,15 @@ fn storm(seed: u64) -> Ended<Weather> {
         idle(&world, 1);
         let host = world.host(1);
         let (send, mut receive) = tokio::sync::mpsc::unbounded_channel();
-        for (place, port) in [HTTP1, HTTP2, TLS].into_iter().enumerate() {
+        for (index, port) in [HTTP1, HTTP2, TLS].into_iter().enumerate() {
             let client = client(&host, &papers, plain(port));
             for requester in 0..3 {
                 let (host, client, send) = (host.clone(), client.clone(), send.clone());
-                let entity = (place * 3 + requester) as u64;
-                let mut draws = Draws::new(seed, Domain::Scenario, 1 + entity);
+                let entity = (index * 3 + requester) as u64;
+                let mut rng = SeededRng::new(seed, Domain::Scenario, 1 + entity);
                 host.clone().spawn("asker", async move {
                     for _ in 0..25 {
-                        let (size, steps) = (draws.range(0, 40_000), draws.range(0, 3));
+                        let (size, steps) = (rng.range(0, 40_000), rng.range(0, 3));
                         let path = format!("/{size}/{steps}");
                         let outcome = get(&client, url(port, &path)).await;
                         if let Ok(body) = &outcome {
@@ -208,8 +208,8 @@ fn storm(seed: u64) -> Ended<Weather> {
                         }
                         let outcome = outcome.map(drop).map_err(|error| error.name());
                         // Nobody listens any more when the scenario has ended.
-                        let _ = send.send((place, outcome, host.now()));
-                        host.sleep(draws.range(1, 800) as u32 * MILLISECOND).await;
+                        let _ = send.send((index, outcome, host.now()));
+                        host.sleep(rng.range(1, 800) as u32 * MILLISECOND).await;
                     }
                 });
             }
@@ -217,19 +217,19 @@ fn storm(seed: u64) -> Ended<Weather> {
         drop(send);
         let outside = world.clone();
         host.spawn("weather", async move {
-            let mut draws = Draws::new(seed, Domain::Scenario, 0);
+            let mut rng = SeededRng::new(seed, Domain::Scenario, 0);
             for _ in 0..12 {
                 outside
-                    .sleep(draws.range(200, 2_000) as u32 * MILLISECOND)
+                    .sleep(rng.range(200, 2_000) as u32 * MILLISECOND)
                     .await;
-                let kind = draws.range(0, 3);
+                let kind = rng.range(0, 3);
                 match kind {
                     0 => outside.kill(0),
                     1 => outside.power_cut(0),
                     _ => isolate(&outside, 0),
                 }
                 outside
-                    .sleep(draws.range(1, 2_500) as u32 * MILLISECOND)
+                    .sleep(rng.range(1, 2_500) as u32 * MILLISECOND)
                     .await;
                 match kind {
                     2 => heal(&outside),
@@ -240,13 +240,17 @@ fn storm(seed: u64) -> Ended<Weather> {
         let mut weather = Weather {
             right: [0; 3],
             failed: Default::default(),
-            told: 0,
+            outcome_hash: 0,
         };
-        while let Some((place, outcome, at)) = receive.recv().await {
-            let line = format!("{} {place} {outcome:?} {}", weather.told, at.as_nanos());
-            weather.told = bytes_hash(line.as_bytes());
+        while let Some((index, outcome, at)) = receive.recv().await {
+            let line = format!(
+                "{} {index} {outcome:?} {}",
+                weather.outcome_hash,
+                at.as_nanos()
+            );
+            weather.outcome_hash = bytes_hash(line.as_bytes());
             match outcome {
-                Ok(()) => weather.right[place] += 1,
+                Ok(()) => weather.right[index] += 1,
                 Err(name) => *weather.failed.entry(name).or_default() += 1,
             }
         }
@@ -260,7 +264,7 @@ fn storm(seed: u64) -> Ended<Weather> {
 fn child() {
     let ended = storm(processes::seed());
     let weather = ended.output.expect("it ends");
-    processes::tell(&format!(
+    processes::report_outcome(&format!(
         "{:016x} {:?} {weather:?}",
         ended.trace_hash, ended.counts
     ));
@@ -292,7 +296,7 @@ fn the_storm_strikes_and_is_outlived() {
 #[test]
 fn keys_are_drawn_from_the_seed() {
     let texts = |seed| {
-        simulate(calm(seed), |_| async move {
+        simulate(quiet_settings(seed), |_| async move {
             let papers = papers();
             (papers.root, papers.key)
         })
@@ -303,10 +307,10 @@ fn keys_are_drawn_from_the_seed() {
 }
 
 #[test]
-fn every_process_draws_its_own_keys() {
+fn every_process_generates_its_own_keys() {
     let keys = |others: u32| {
         let drawn = std::sync::Arc::new(std::sync::Mutex::new(Vec::new()));
-        simulate(calm(1), move |world| async move {
+        simulate(quiet_settings(1), move |world| async move {
             for node in 0..=others {
                 let drawn = drawn.clone();
                 world.machine(&name(node), move |host| {
@@ -331,16 +335,16 @@ fn every_process_draws_its_own_keys() {
         .output
         .expect("it ends")
     };
-    let (alone, together) = (keys(0), keys(2));
-    assert_eq!((alone.len(), together.len()), (2, 6));
-    assert_eq!(alone, together[..2]);
+    let (standalone, together) = (keys(0), keys(2));
+    assert_eq!((standalone.len(), together.len()), (2, 6));
+    assert_eq!(standalone, together[..2]);
     let different: std::collections::BTreeSet<_> = together.iter().map(|(_, key)| key).collect();
     assert_eq!(different.len(), 6);
 }
 
 #[test]
-fn certificates_are_judged_by_the_machines_clock() {
-    simulate(calm(1), |world| async move {
+fn certificates_are_checked_by_the_machines_clock() {
+    simulate(quiet_settings(1), |world| async move {
         let papers = papers();
         server(&world, &papers);
         idle(&world, 1);
@@ -354,7 +358,7 @@ fn certificates_are_judged_by_the_machines_clock() {
 
 /// How long a request takes to fail when the server is cut off at `cut` (from the start of the run).
 fn cut_off(port: u16, warm: bool, expected: Stage, after: Duration) {
-    simulate(calm(1), move |world| async move {
+    simulate(quiet_settings(1), move |world| async move {
         let papers = papers();
         server(&world, &papers);
         idle(&world, 1);
@@ -370,8 +374,11 @@ fn cut_off(port: u16, warm: bool, expected: Stage, after: Duration) {
             panic!("{error}");
         };
         assert_eq!(stage, expected);
-        let took = host.now().since(began);
-        assert!(took >= after && took < after + 10 * MILLISECOND, "{took:?}");
+        let elapsed = host.now().since(began);
+        assert!(
+            elapsed >= after && elapsed < after + 10 * MILLISECOND,
+            "{elapsed:?}"
+        );
         heal(&world);
         // The same client finds its way back.
         for _ in 0..3 {
@@ -394,7 +401,7 @@ fn a_partition_ends_in_the_timeout_of_its_stage() {
 
 #[test]
 fn politeness_is_exact_to_the_nanosecond_of_the_machines_clock() {
-    simulate(calm(1), |world| async move {
+    simulate(quiet_settings(1), |world| async move {
         let papers = papers();
         server(&world, &papers);
         idle(&world, 1);
@@ -408,15 +415,18 @@ fn politeness_is_exact_to_the_nanosecond_of_the_machines_clock() {
         for _ in 0..5 {
             get(&client, url(HTTP1, "/7")).await.expect("an answer");
         }
-        let took = host.now().since(began);
-        assert!(took >= 20 * SECOND && took < 21 * SECOND, "{took:?}");
+        let elapsed = host.now().since(began);
+        assert!(
+            elapsed >= 20 * SECOND && elapsed < 21 * SECOND,
+            "{elapsed:?}"
+        );
     });
 }
 
 #[test]
-fn each_gap_between_requests_is_kept_also_after_a_late_one() {
+fn each_gap_between_requests_is_respected_also_after_a_late_one() {
     const GAP: Duration = Duration::from_millis(80);
-    let ended = simulate(calm(1), |world| async move {
+    let ended = simulate(quiet_settings(1), |world| async move {
         let papers = papers();
         server(&world, &papers);
         idle(&world, 1);
@@ -436,20 +446,23 @@ fn each_gap_between_requests_is_kept_also_after_a_late_one() {
                 send.send(outside.now()).expect("it is waited for");
             });
         }
-        let mut answered = Vec::new();
-        while answered.len() < 9 {
-            answered.push(receive.recv().await.expect("there is a sender"));
-            if answered.len() == 4 {
+        let mut responded_at = Vec::new();
+        while responded_at.len() < 9 {
+            responded_at.push(receive.recv().await.expect("there is a sender"));
+            if responded_at.len() == 4 {
                 world.pause(1);
                 world.sleep(SECOND).await;
                 world.resume(1);
             }
         }
-        answered
+        responded_at
     });
     // The first request also has to connect.
-    let answered = &ended.output.expect("it ends")[1..];
-    let gaps: Vec<Duration> = answered.windows(2).map(|pair| pair[1] - pair[0]).collect();
+    let responded_at = &ended.output.expect("it ends")[1..];
+    let gaps: Vec<Duration> = responded_at
+        .windows(2)
+        .map(|pair| pair[1] - pair[0])
+        .collect();
     for (number, gap) in gaps.iter().enumerate() {
         let expected = if number == 2 { SECOND } else { GAP };
         assert!(gap.abs_diff(expected) < 10 * MILLISECOND, "{gaps:?}");

@@ -17,7 +17,7 @@ fn seen_by_client(
     seed: u64,
     death: impl Fn(&World) + Send + 'static,
 ) -> (Option<ErrorKind>, Duration) {
-    simulate(calm(seed), move |world| async move {
+    simulate(quiet_settings(seed), move |world| async move {
         echo_server(&world, 0);
         idle(&world, 1);
         let mut stream = connect(&world.host(1), 0).await;
@@ -75,8 +75,8 @@ fn a_machine_that_is_back_does_not_know_old_streams() {
 }
 
 #[test]
-fn connections_to_the_dead_are_refused_and_to_the_powerless_not_answered() {
-    simulate(calm(1), |world| async move {
+fn connections_to_the_dead_fail_and_to_the_powerless_get_no_response() {
+    simulate(quiet_settings(1), |world| async move {
         echo_server(&world, 0);
         idle(&world, 1);
         let host = world.host(1);
@@ -110,7 +110,7 @@ impl Drop for Goodbye {
 #[test]
 fn nothing_leaves_a_dead_process() {
     for seed in 0..10 {
-        let segments = simulate(calm(seed), |world| async move {
+        let segments = simulate(quiet_settings(seed), |world| async move {
             echo_server(&world, 0);
             world.machine(&name(1), |host| async move {
                 let stream = connect(&host, 0).await;
@@ -135,7 +135,7 @@ fn nothing_leaves_a_dead_process() {
 fn each_incarnation_runs_init_once_and_old_tasks_never_again() {
     let (starts, ticks) = (Arc::new(AtomicU32::new(0)), Arc::new(AtomicU32::new(0)));
     let (starts_seen, ticks_seen) = (starts.clone(), ticks.clone());
-    simulate(calm(1), |world| async move {
+    simulate(quiet_settings(1), |world| async move {
         world.machine(&name(0), move |host| {
             let (starts, ticks) = (starts.clone(), ticks.clone());
             async move {
@@ -161,7 +161,7 @@ fn each_incarnation_runs_init_once_and_old_tasks_never_again() {
 
 #[test]
 fn a_process_whose_main_returns_is_gone_with_its_tasks() {
-    simulate(calm(1), |world| async move {
+    simulate(quiet_settings(1), |world| async move {
         world.machine(&name(0), |host| async move {
             let mut listener = host.network.listen(address(0)).await.unwrap();
             host.spawn("acceptor", async move {
@@ -180,7 +180,7 @@ fn a_process_whose_main_returns_is_gone_with_its_tasks() {
 
 #[test]
 fn a_panic_is_a_failure_and_ends_the_process() {
-    let ended = run(calm(1), |world| async move {
+    let ended = run(quiet_settings(1), |world| async move {
         world.machine(&name(0), |host| async move {
             host.spawn("careless", async {
                 panic!("index {} out of bounds", 7);
@@ -202,8 +202,8 @@ fn a_panic_is_a_failure_and_ends_the_process() {
 }
 
 #[test]
-fn a_panic_can_be_kept_to_its_task() {
-    simulate(calm(1), |world| async move {
+fn a_panic_can_be_confined_to_its_task() {
+    simulate(quiet_settings(1), |world| async move {
         let node = idle(&world, 0);
         world.on_panic(node, OnPanic::TaskEnds);
         let task = world
@@ -216,7 +216,7 @@ fn a_panic_can_be_kept_to_its_task() {
 
 #[test]
 fn a_paused_process_does_nothing_while_its_kernel_receives() {
-    simulate(calm(1), |world| async move {
+    simulate(quiet_settings(1), |world| async move {
         echo_server(&world, 0);
         let ticks = Arc::new(AtomicU32::new(0));
         let ticking = ticks.clone();
@@ -235,15 +235,15 @@ fn a_paused_process_does_nothing_while_its_kernel_receives() {
         world.pause(0);
         // Far longer than an unacknowledged stream lives: the kernel acknowledges.
         stream.write_all(&[1; 10_000]).await.unwrap();
-        let mut answer = vec![0; 10_000];
+        let mut response = vec![0; 10_000];
         let early = host
-            .timeout(200 * SECOND, stream.read_exact(&mut answer))
+            .timeout(200 * SECOND, stream.read_exact(&mut response))
             .await;
         assert!(early.is_err(), "a stopped process does not answer");
         assert_eq!(ticks.load(Relaxed), 0);
         let late_client = connect(&host, 0).await;
         world.resume(0);
-        stream.read_exact(&mut answer).await.unwrap();
+        stream.read_exact(&mut response).await.unwrap();
         world.sleep(SECOND / 4).await;
         assert_eq!(ticks.load(Relaxed), 1, "one overdue sleep, not two hundred");
         drop(late_client);
@@ -252,7 +252,7 @@ fn a_paused_process_does_nothing_while_its_kernel_receives() {
 
 #[test]
 fn a_paused_process_can_be_killed_and_restarted() {
-    simulate(calm(1), |world| async move {
+    simulate(quiet_settings(1), |world| async move {
         echo_server(&world, 0);
         idle(&world, 1);
         let host = world.host(1);
@@ -263,14 +263,14 @@ fn a_paused_process_can_be_killed_and_restarted() {
         world.restart(0);
         let mut stream = connect(&host, 0).await;
         stream.write_all(b"again").await.unwrap();
-        let mut answer = [0; 5];
-        stream.read_exact(&mut answer).await.unwrap();
+        let mut response = [0; 5];
+        stream.read_exact(&mut response).await.unwrap();
     });
 }
 
 #[test]
 fn aborting_ends_a_task_at_its_await() {
-    simulate(calm(1), |world| async move {
+    simulate(quiet_settings(1), |world| async move {
         let host = world.host(idle(&world, 0));
         let sleeper = host.clone();
         let task = host.spawn("sleeper", async move { sleeper.sleep(100 * SECOND).await });
@@ -287,25 +287,25 @@ fn aborting_ends_a_task_at_its_await() {
 #[test]
 fn a_world_that_has_ended_leaves_nothing_behind() {
     let token = Arc::new(());
-    let (held, held_by_client) = (token.clone(), token.clone());
-    let mut settings = calm(1);
+    let (node_token, client_token) = (token.clone(), token.clone());
+    let mut settings = quiet_settings(1);
     settings.clients = 1;
     settings.plan.nodes = 1;
     simulate(settings, |world| async move {
         let outside = world.clone();
         world.machine(&name(0), move |host| {
-            let (outside, held) = (outside.clone(), held.clone());
+            let (outside, node_token) = (outside.clone(), node_token.clone());
             async move {
                 loop {
                     host.sleep(SECOND).await;
-                    outside.record(0, 256, Arc::strong_count(&held) as u64, 0);
+                    outside.record(0, 256, Arc::strong_count(&node_token) as u64, 0);
                 }
             }
         });
         let outside = world.clone();
         drop(world.client("client", |host| async move {
             host.sleep(100 * SECOND).await;
-            outside.record(1, 256, Arc::strong_count(&held_by_client) as u64, 0);
+            outside.record(1, 256, Arc::strong_count(&client_token) as u64, 0);
         }));
         world.sleep(10 * SECOND).await;
     });
@@ -314,7 +314,7 @@ fn a_world_that_has_ended_leaves_nothing_behind() {
 
 #[test]
 fn a_world_in_which_nothing_can_happen_is_a_deadlock() {
-    let ended = run(calm(1), |world| async move {
+    let ended = run(quiet_settings(1), |world| async move {
         idle(&world, 0);
         std::future::pending::<()>().await;
     });
@@ -324,7 +324,7 @@ fn a_world_in_which_nothing_can_happen_is_a_deadlock() {
 
 #[test]
 fn a_world_without_end_is_stopped() {
-    let mut settings = calm(1);
+    let mut settings = quiet_settings(1);
     settings.limit = 5 * SECOND;
     let ended = run(settings, |world| async move {
         loop {
@@ -339,7 +339,7 @@ fn a_world_without_end_is_stopped() {
 
 #[test]
 fn names_mean_what_they_were_given() {
-    simulate(calm(1), |world| async move {
+    simulate(quiet_settings(1), |world| async move {
         let host = world.host(idle(&world, 0));
         world.add_name("db.example", vec![ip(2), ip(1)]);
         let found = host.network.resolve("db.example", 7).await.unwrap();
@@ -357,8 +357,8 @@ fn names_mean_what_they_were_given() {
 #[test]
 fn the_same_purpose_gives_the_same_numbers_to_the_same_process_only() {
     use rand::RngCore;
-    let first = |node: u32, asked_before: &'static [&'static str], incarnation: u32| {
-        simulate(calm(9), move |world| async move {
+    let first = |node: u32, earlier_purposes: &'static [&'static str], incarnation: u32| {
+        simulate(quiet_settings(9), move |world| async move {
             for number in 0..2 {
                 idle(&world, number);
             }
@@ -366,7 +366,7 @@ fn the_same_purpose_gives_the_same_numbers_to_the_same_process_only() {
                 world.restart(node);
             }
             let host = world.host(node);
-            for purpose in asked_before {
+            for purpose in earlier_purposes {
                 host.rng(purpose);
             }
             host.rng("raft").next_u64()

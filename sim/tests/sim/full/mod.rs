@@ -102,7 +102,7 @@ fn heal(world: &World) {
 }
 
 /// A world of up to four machines on a quiet network, in which nothing happens by itself.
-fn calm(seed: u64) -> Settings {
+fn quiet_settings(seed: u64) -> Settings {
     let mut settings = Settings::new(FaultPlan::quiet("full-lane", seed, 4, HOUR_NS), 0);
     settings.restart_after = None;
     settings
@@ -110,7 +110,7 @@ fn calm(seed: u64) -> Settings {
 
 /// The same, on a network that loses, doubles and reorders.
 fn rough(seed: u64) -> Settings {
-    let mut settings = calm(seed);
+    let mut settings = quiet_settings(seed);
     settings.plan.network.loss = 0.05;
     settings.plan.network.duplication = 0.05;
     settings.plan.network.duplicate_within_ns = 10_000_000_000;

@@ -198,7 +198,7 @@ fn client_links(plan: Plan) -> ([bool; 2], String) {
 }
 
 #[test]
-fn partitions_place_clients_only_with_the_option() {
+fn partitions_include_clients_only_with_the_option() {
     let mut placements = BTreeSet::new();
     for seed in 0..16 {
         let mut plan = plan(seed);

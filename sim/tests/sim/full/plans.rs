@@ -153,13 +153,13 @@ fn a_step_moves_the_wall_clock() {
 }
 
 /// Who of the first machine's datagrams, one each 100 ms, gets through to whom, by second and receiver.
-fn heard(plan: FaultPlan) -> BTreeMap<(u64, u32), u32> {
+fn deliveries(plan: FaultPlan) -> BTreeMap<(u64, u32), u32> {
     simulate(Settings::new(plan, 1), |world| async move {
-        let heard = Arc::new(Mutex::new(BTreeMap::new()));
+        let received = Arc::new(Mutex::new(BTreeMap::new()));
         for node in 0..3 {
-            let (outside, heard) = (world.clone(), heard.clone());
+            let (outside, received) = (world.clone(), received.clone());
             world.machine(&name(node), move |host| {
-                let (outside, heard) = (outside.clone(), heard.clone());
+                let (outside, received) = (outside.clone(), received.clone());
                 async move {
                     let socket = host.network.bind(address(node)).await.unwrap();
                     if node == 0 {
@@ -170,18 +170,18 @@ fn heard(plan: FaultPlan) -> BTreeMap<(u64, u32), u32> {
                             host.sleep(100 * MILLISECOND).await;
                         }
                     }
-                    listen(socket, &outside, node, &heard).await;
+                    listen(socket, &outside, node, &received).await;
                 }
             });
         }
-        let (outside, client_heard) = (world.clone(), heard.clone());
+        let (outside, client_received) = (world.clone(), received.clone());
         drop(world.client("client", |host| async move {
             let socket = host.network.bind(address(3)).await.unwrap();
-            listen(socket, &outside, 3, &client_heard).await;
+            listen(socket, &outside, 3, &client_received).await;
         }));
         world.sleep_until(world.horizon() + SECOND).await;
-        let heard = heard.lock().unwrap();
-        heard.clone()
+        let received = received.lock().unwrap();
+        received.clone()
     })
     .output
     .unwrap()
@@ -191,18 +191,18 @@ async fn listen(
     socket: holdfast_host::Datagrams,
     outside: &World,
     node: u32,
-    heard: &Mutex<BTreeMap<(u64, u32), u32>>,
+    received: &Mutex<BTreeMap<(u64, u32), u32>>,
 ) {
     loop {
         socket.receive(&mut [0; 8]).await.unwrap();
         let second = outside.now().as_secs();
-        *heard.lock().unwrap().entry((second, node)).or_default() += 1;
+        *received.lock().unwrap().entry((second, node)).or_default() += 1;
     }
 }
 
 #[test]
 fn network_faults_begin_and_end() {
-    let heard = heard(plan(
+    let received = deliveries(plan(
         1,
         vec![
             (2, 4, FaultKind::Partition { side: at(0) }),
@@ -225,7 +225,7 @@ fn network_faults_begin_and_end() {
             ),
         ],
     ));
-    let at = |second, node| heard.get(&(second, node)).copied().unwrap_or(0);
+    let at = |second, node| received.get(&(second, node)).copied().unwrap_or(0);
     for second in [1, 5, 9, 13] {
         assert_eq!([1, 2, 3].map(|node| at(second, node)), [10; 3], "{second}");
     }
@@ -310,17 +310,22 @@ fn a_process_that_gives_up_is_started_again() {
 async fn append(host: &Host) -> io::Result<u32> {
     host.blocking(|disk| {
         let path = Path::new("log");
-        let kept = match read_file(disk, path, 1 << 20) {
+        let persisted = match read_file(disk, path, 1 << 20) {
             Ok(bytes) => bytes.len() as u32 / 4,
             Err(error) if error.kind() == io::ErrorKind::NotFound => 0,
             Err(error) => return Err(error),
         };
         let file = disk.open(path, OpenMode::Create)?;
-        write_all_at(disk, file, u64::from(kept) * 4, &(kept + 1).to_le_bytes())?;
+        write_all_at(
+            disk,
+            file,
+            u64::from(persisted) * 4,
+            &(persisted + 1).to_le_bytes(),
+        )?;
         disk.sync(file)?;
         disk.sync_dir(Path::new(""))?;
         disk.close(file);
-        Ok(kept + 1)
+        Ok(persisted + 1)
     })
     .await
 }
@@ -336,13 +341,13 @@ fn a_slow_disk_is_slow_until_the_fault_ends() {
             idle(&world, node);
         }
         let host = world.host(0);
-        for (second, least, most) in [(1, 10, 20), (6, 500, 600), (11, 10, 20)] {
+        for (second, min, max) in [(1, 10, 20), (6, 500, 600), (11, 10, 20)] {
             world.sleep_until(SECOND * second).await;
             append(&host).await.unwrap();
-            let took = world.now() - SECOND * second;
+            let elapsed = world.now() - SECOND * second;
             assert!(
-                took >= MILLISECOND * least && took < MILLISECOND * most,
-                "{took:?}"
+                elapsed >= MILLISECOND * min && elapsed < MILLISECOND * max,
+                "{elapsed:?}"
             );
         }
     });
@@ -368,11 +373,11 @@ pub(super) async fn ledger(world: World) -> u64 {
         })
         .collect();
     world.until_end().await;
-    let mut answered = 0;
+    let mut responses = 0;
     for client in clients {
-        answered += client.await.expect("a client does not panic");
+        responses += client.await.expect("a client does not panic");
     }
-    answered
+    responses
 }
 
 async fn session(host: Host, mut stream: Stream) {
@@ -388,37 +393,37 @@ async fn session(host: Host, mut stream: Stream) {
 }
 
 async fn requester(outside: World, host: Host) -> u64 {
-    let mut answered = 0;
+    let mut responses = 0;
     let nodes = outside.plan().nodes;
-    let mut least = vec![0; nodes as usize];
+    let mut min_lengths = vec![0; nodes as usize];
     let mut node = 0;
     while !outside.is_quiescing() {
         node = (node + 1) % nodes;
-        let talk = async {
+        let exchange = async {
             let mut stream = host.network.connect(address(node)).await?;
             let mut lengths = Vec::new();
             for _ in 0..10 {
                 stream.write_all(b"?").await?;
-                let mut answer = [0; 4];
-                stream.read_exact(&mut answer).await?;
-                lengths.push(u32::from_le_bytes(answer));
+                let mut response = [0; 4];
+                stream.read_exact(&mut response).await?;
+                lengths.push(u32::from_le_bytes(response));
             }
             io::Result::Ok(lengths)
         };
-        if let Ok(Ok(lengths)) = host.timeout(SECOND, talk).await {
+        if let Ok(Ok(lengths)) = host.timeout(SECOND, exchange).await {
             for length in lengths {
-                let known = &mut least[node as usize];
+                let known = &mut min_lengths[node as usize];
                 if length <= *known {
                     let message = format!("{length} records after {known}");
                     outside.fail("durability", message, Some(node));
                 }
                 *known = length;
-                answered += 1;
+                responses += 1;
             }
         }
         host.sleep(50 * MILLISECOND).await;
     }
-    answered
+    responses
 }
 
 pub(super) fn drawn(seed: u64) -> FaultPlan {
@@ -432,7 +437,7 @@ pub(super) fn drawn(seed: u64) -> FaultPlan {
 }
 
 #[test]
-fn drawn_plans_strike_and_what_was_promised_is_kept() {
+fn drawn_plans_strike_and_what_was_promised_survives() {
     let mut struck = BTreeMap::new();
     let mut marks = BTreeMap::new();
     for seed in 0..60 {

@@ -72,7 +72,7 @@ fn check_gaps(
 ) {
     let arrivals = Arc::new(Mutex::new(Vec::new()));
     let log = arrivals.clone();
-    simulate(calm(1), move |world| async move {
+    simulate(quiet_settings(1), move |world| async move {
         let server = world.host(idle(&world, 0));
         let host = world.host(idle(&world, 1));
         let mut listener = server.network.listen(address(0)).await.unwrap();

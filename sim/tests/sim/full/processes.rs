@@ -16,12 +16,12 @@ pub fn seed() -> u64 {
 }
 
 /// In a child: says what became of the seed, in one line.
-pub fn tell(outcome: &str) {
+pub fn report_outcome(outcome: &str) {
     println!("{OUTCOME}{outcome}");
 }
 
 /// Simulates the seeds from 0 on in two processes each, which must tell the same; and no two seeds may tell the same.
-/// `child` is the full name of an ignored test that asks for its [`seed`] and [`tell`]s.
+/// `child` is the full name of an ignored test that asks for its [`seed`] and [`report_outcome`]s.
 #[track_caller]
 pub fn check_equal(child: &str, seeds: u64) {
     let mut outcomes = BTreeSet::new();

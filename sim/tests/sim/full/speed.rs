@@ -24,7 +24,7 @@ fn process_cpu() -> f64 {
 }
 
 fn stream_echo(clients: u32, rounds: u32, size: usize) -> u64 {
-    let ended = simulate(calm(1), move |world| async move {
+    let ended = simulate(quiet_settings(1), move |world| async move {
         for node in 0..3 {
             echo_server(&world, node);
         }
@@ -35,10 +35,10 @@ fn stream_echo(clients: u32, rounds: u32, size: usize) -> u64 {
                 let talker = host.clone();
                 host.spawn("client", async move {
                     let mut stream = connect(&talker, number % 3).await;
-                    let (question, mut answer) = (vec![7; size], vec![0; size]);
+                    let (question, mut response) = (vec![7; size], vec![0; size]);
                     for _ in 0..rounds {
                         stream.write_all(&question).await.unwrap();
-                        stream.read_exact(&mut answer).await.unwrap();
+                        stream.read_exact(&mut response).await.unwrap();
                     }
                 })
             })
@@ -51,7 +51,7 @@ fn stream_echo(clients: u32, rounds: u32, size: usize) -> u64 {
 }
 
 fn datagram_echo(clients: u32, rounds: u32) -> u64 {
-    let ended = simulate(calm(1), move |world| async move {
+    let ended = simulate(quiet_settings(1), move |world| async move {
         world.machine(&name(0), |host| async move {
             let socket = host.network.bind(address(0)).await.unwrap();
             let mut buffer = [0; 100];
@@ -84,7 +84,7 @@ fn datagram_echo(clients: u32, rounds: u32) -> u64 {
 }
 
 fn sleeps(sleepers: u64, rounds: u64) -> u64 {
-    simulate(calm(1), move |world| async move {
+    simulate(quiet_settings(1), move |world| async move {
         let host = world.host(idle(&world, 0));
         let tasks: Vec<_> = (0..sleepers)
             .map(|number| {
@@ -125,11 +125,11 @@ fn replication(seconds: u64, profile: impl FnOnce(&mut FaultPlan)) -> u64 {
             })
             .collect();
         world.until_end().await;
-        let mut answered = 0;
+        let mut responses = 0;
         for client in clients {
-            answered += client.await.unwrap();
+            responses += client.await.unwrap();
         }
-        answered
+        responses
     });
     ended.output.unwrap()
 }
@@ -178,9 +178,9 @@ async fn leader(host: Host) {
             let stream = connect(&sender, node).await;
             let (mut read, mut write) = tokio::io::split(stream);
             sender.spawn("confirmations", async move {
-                let mut answer = [0; 40];
-                while read.read_exact(&mut answer).await.is_ok() {
-                    confirm.send_modify(|count| *count += u64::from(answer[0]));
+                let mut response = [0; 40];
+                while read.read_exact(&mut response).await.is_ok() {
+                    confirm.send_modify(|count| *count += u64::from(response[0]));
                 }
             });
             while let Some(message) = outbox.recv().await {
@@ -227,19 +227,19 @@ async fn leader(host: Host) {
 async fn writer(outside: World, host: Host) -> u64 {
     host.sleep(Duration::from_millis(100)).await;
     let mut stream = connect(&host, LEADING).await;
-    let mut answered = 0;
+    let mut responses = 0;
     while !outside.is_quiescing() {
         stream.write_all(&[1; 200]).await.unwrap();
         stream.read_exact(&mut [0; 100]).await.unwrap();
-        answered += 1;
+        responses += 1;
         host.sleep(Duration::from_millis(17)).await;
     }
-    answered
+    responses
 }
 
-fn report(what: &str, (count, cpu): (u64, f64)) {
+fn report(label: &str, (count, cpu): (u64, f64)) {
     let rate = count as f64 / cpu;
-    println!("{what}: {count} in {cpu:.2} CPU s, {rate:.0} a CPU second");
+    println!("{label}: {count} in {cpu:.2} CPU s, {rate:.0} a CPU second");
 }
 
 /// `cargo test -p holdfast-sim --test sim speed -- --ignored --nocapture`
@@ -247,11 +247,13 @@ fn report(what: &str, (count, cpu): (u64, f64)) {
 #[ignore = "a measurement: run it alone"]
 fn speed() {
     const SECONDS: u64 = 300;
-    for (what, network) in [("quiet", calm(1)), ("rough", rough(1))] {
+    for (label, network) in [("quiet", quiet_settings(1)), ("rough", rough(1))] {
         let network = network.plan.network;
         let (writes, cpu) = measured(|| replication(SECONDS, |plan| plan.network = network));
         let (pace, rate) = (SECONDS as f64 / cpu, writes / SECONDS);
-        println!("replication, {what} network: {pace:.0} simulated s a CPU s at {rate} writes a s");
+        println!(
+            "replication, {label} network: {pace:.0} simulated s a CPU s at {rate} writes a s"
+        );
     }
     report(
         "datagrams, 1 client",

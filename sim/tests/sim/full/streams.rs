@@ -31,7 +31,7 @@ fn bytes_arrive_in_order_over_bad_links() {
 
 #[test]
 fn nobody_listens() {
-    simulate(calm(1), |world| async move {
+    simulate(quiet_settings(1), |world| async move {
         idle(&world, 0);
         idle(&world, 1);
         let refused = world.host(1).network.connect(address(0)).await;
@@ -42,7 +42,7 @@ fn nobody_listens() {
 
 #[test]
 fn nobody_is_there() {
-    simulate(calm(1), |world| async move {
+    simulate(quiet_settings(1), |world| async move {
         idle(&world, 0);
         let nowhere = SocketAddr::from(([10, 9, 9, 9], PORT));
         let lost = world.host(0).network.connect(nowhere).await;
@@ -53,7 +53,7 @@ fn nobody_is_there() {
 
 #[test]
 fn an_unread_stream_stops_its_writer_and_goes_on_when_read() {
-    simulate(calm(1), |world| async move {
+    simulate(quiet_settings(1), |world| async move {
         idle(&world, 0);
         idle(&world, 1);
         let (client, server) = (world.host(0), world.host(1));
@@ -77,7 +77,7 @@ fn an_unread_stream_stops_its_writer_and_goes_on_when_read() {
 
 #[test]
 fn a_blackout_is_survived_or_ends_in_a_timeout() {
-    simulate(calm(1), |world| async move {
+    simulate(quiet_settings(1), |world| async move {
         echo_server(&world, 0);
         idle(&world, 1);
         let host = world.host(1);
@@ -85,15 +85,15 @@ fn a_blackout_is_survived_or_ends_in_a_timeout() {
         for (outage, survives) in [(20, true), (200, false)] {
             isolate(&world, 0);
             stream.write_all(b"are you there").await.unwrap();
-            let mut answer = [0; 13];
+            let mut response = [0; 13];
             let early = host
-                .timeout(outage * SECOND, stream.read_exact(&mut answer))
+                .timeout(outage * SECOND, stream.read_exact(&mut response))
                 .await;
             heal(&world);
             match survives {
                 true => {
                     assert!(early.is_err(), "nothing comes through a cut");
-                    stream.read_exact(&mut answer).await.unwrap();
+                    stream.read_exact(&mut response).await.unwrap();
                 }
                 false => {
                     let error = early.expect("silence ends").unwrap_err();
@@ -106,7 +106,7 @@ fn a_blackout_is_survived_or_ends_in_a_timeout() {
 
 #[test]
 fn one_way_silence_also_ends_in_a_timeout() {
-    simulate(calm(1), |world| async move {
+    simulate(quiet_settings(1), |world| async move {
         echo_server(&world, 0);
         idle(&world, 1);
         let host = world.host(1);
@@ -120,7 +120,7 @@ fn one_way_silence_also_ends_in_a_timeout() {
 
 #[test]
 fn dropping_unread_bytes_resets() {
-    simulate(calm(1), |world| async move {
+    simulate(quiet_settings(1), |world| async move {
         idle(&world, 0);
         idle(&world, 1);
         let (client, server) = (world.host(0), world.host(1));
@@ -137,7 +137,7 @@ fn dropping_unread_bytes_resets() {
 
 #[test]
 fn closing_delivers_everything_and_frees_the_connection() {
-    let ended = simulate(calm(1), |world| async move {
+    let ended = simulate(quiet_settings(1), |world| async move {
         idle(&world, 0);
         idle(&world, 1);
         let (client, server) = (world.host(0), world.host(1));
@@ -158,7 +158,7 @@ fn closing_delivers_everything_and_frees_the_connection() {
 
 #[test]
 fn half_closed_for_ever_is_freed_in_the_end() {
-    let ended = simulate(calm(1), |world| async move {
+    let ended = simulate(quiet_settings(1), |world| async move {
         idle(&world, 0);
         idle(&world, 1);
         let (client, server) = (world.host(0), world.host(1));
@@ -181,7 +181,7 @@ fn half_closed_for_ever_is_freed_in_the_end() {
 
 #[test]
 fn a_full_backlog_makes_clients_wait() {
-    simulate(calm(1), |world| async move {
+    simulate(quiet_settings(1), |world| async move {
         idle(&world, 0);
         idle(&world, 1);
         let (client, server) = (world.host(0), world.host(1));
@@ -205,7 +205,7 @@ fn a_full_backlog_makes_clients_wait() {
 
 #[test]
 fn reads_and_writes_are_cut_short_now_and_then() {
-    simulate(calm(1), |world| async move {
+    simulate(quiet_settings(1), |world| async move {
         idle(&world, 0);
         idle(&world, 1);
         let (client, server) = (world.host(0), world.host(1));

@@ -7,7 +7,7 @@ const MILLISECOND: Duration = Duration::from_millis(1);
 
 #[test]
 fn sleeps_last_as_long_as_the_nodes_own_clock_says() {
-    let mut settings = calm(1);
+    let mut settings = quiet_settings(1);
     settings.plan.clocks = vec![
         ClockProfile {
             offset_ns: 0,
@@ -23,8 +23,8 @@ fn sleeps_last_as_long_as_the_nodes_own_clock_says() {
             let host = world.host(idle(&world, node));
             let (begun, own) = (world.now(), host.now());
             host.sleep(100 * SECOND).await;
-            let took = world.now() - begun;
-            assert!(took >= expected * 100 && took < expected * 100 + MILLISECOND);
+            let elapsed = world.now() - begun;
+            assert!(elapsed >= expected * 100 && elapsed < expected * 100 + MILLISECOND);
             assert!(host.now().since(own) >= 100 * SECOND);
         }
     });
@@ -32,7 +32,7 @@ fn sleeps_last_as_long_as_the_nodes_own_clock_says() {
 
 #[test]
 fn a_sleeper_notices_that_its_clock_has_changed_pace() {
-    simulate(calm(1), |world| async move {
+    simulate(quiet_settings(1), |world| async move {
         let host = world.host(idle(&world, 0));
         let sleeper = host.clone();
         let task = host.spawn("sleeper", async move {
@@ -54,7 +54,7 @@ fn a_sleeper_notices_that_its_clock_has_changed_pace() {
 
 #[test]
 fn wall_time_jumps_and_monotonic_time_does_not() {
-    simulate(calm(1), |world| async move {
+    simulate(quiet_settings(1), |world| async move {
         let host = world.host(idle(&world, 0));
         world.sleep(SECOND).await;
         let (wall, monotonic) = (host.unix_time(), host.now());
@@ -76,7 +76,7 @@ fn wall_time_jumps_and_monotonic_time_does_not() {
 
 #[test]
 fn a_timeout_wins_only_when_it_is_over() {
-    simulate(calm(1), |world| async move {
+    simulate(quiet_settings(1), |world| async move {
         let host = world.host(idle(&world, 0));
         let late = host.timeout(SECOND, host.sleep(2 * SECOND)).await;
         assert!(late.is_err());

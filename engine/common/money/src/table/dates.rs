@@ -38,7 +38,7 @@ impl Day {
 
         Some(
             match (read(DateOrder::DayFirst), read(DateOrder::MonthFirst)) {
-                (Some(one), Some(other)) if one == other => Day::Plain(one),
+                (Some(first), Some(other)) if first == other => Day::Plain(first),
                 (Some(day_first), Some(month_first)) => Day::Open {
                     day_first,
                     month_first,

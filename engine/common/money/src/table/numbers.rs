@@ -62,7 +62,7 @@ impl Currencies {
             .0
             .iter()
             .copied()
-            .filter(|one| other.0.contains(one))
+            .filter(|currency| other.0.contains(currency))
             .collect();
         (!both.is_empty()).then_some(Currencies(both))
     }

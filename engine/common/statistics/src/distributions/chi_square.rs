@@ -2,7 +2,7 @@
 
 use libm::{exp, log};
 
-use super::{LN_ROOT_TAU, MOST_TERMS, continued_fraction, ln_ratio, stirling_error};
+use super::{LN_ROOT_TAU, MAX_TERMS, continued_fraction, ln_ratio, stirling_error};
 
 /// Returns the probability that a chi-square variable exceeds `statistic`.
 pub(crate) fn tail(statistic: f64, freedom: f64) -> f64 {
@@ -19,7 +19,7 @@ pub(crate) fn tail(statistic: f64, freedom: f64) -> f64 {
             / continued_fraction(excess + 1.0, |m| (m * (a - m), excess + 1.0 + 2.0 * m));
     }
     let (mut term, mut sum) = (1.0, 1.0);
-    for m in 1..MOST_TERMS {
+    for m in 1..MAX_TERMS {
         term *= x / (a + f64::from(m));
         sum += term;
         if term < 1e-17 * sum {

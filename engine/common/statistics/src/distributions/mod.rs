@@ -16,7 +16,7 @@ use libm::{lgamma, log, log1p};
 const LN_ROOT_TAU: f64 = 0.918_938_533_204_672_8;
 
 /// The maximum number of terms of a series or continued fraction.
-const MOST_TERMS: u32 = 2_000_000;
+const MAX_TERMS: u32 = 2_000_000;
 
 /// Returns ln Γ(a) minus Stirling's approximation of it.
 fn stirling_error(a: f64) -> f64 {
@@ -47,7 +47,7 @@ fn continued_fraction(first: f64, term: impl Fn(f64) -> (f64, f64)) -> f64 {
     let nonzero = |x: f64| if x == 0.0 { 1e-150 } else { x };
     let mut value = nonzero(first);
     let (mut upper, mut lower) = (value, 0.0);
-    for m in 1..MOST_TERMS {
+    for m in 1..MAX_TERMS {
         let (a, b) = term(f64::from(m));
         upper = nonzero(b + a / upper);
         lower = 1.0 / nonzero(b + a * lower);

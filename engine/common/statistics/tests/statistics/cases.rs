@@ -72,7 +72,7 @@ fn mixture_looks(input: &Value) -> Vec<f64> {
     })
 }
 
-fn answer(case: &Value) -> Value {
+fn evaluate(case: &Value) -> Value {
     let input = &case["input"];
     let get = |key: &str| number(&input[key]);
     let all = |key: &str| list(&input[key], number);
@@ -163,7 +163,7 @@ fn all_sixty_cases_are_met() {
         serde_json::from_slice(&std::fs::read(path).expect("a file")).expect("JSON");
     assert_eq!(cases.len(), 60);
     for case in &cases {
-        let (found, expected) = (answer(case), &case["expected"]);
+        let (found, expected) = (evaluate(case), &case["expected"]);
         assert!(
             agrees(&found, expected, number(&case["tolerance"])),
             "{}: {found} is not {expected}",

@@ -49,13 +49,13 @@ fn merged_parts_equal_the_whole() {
     let mut rng = ChaCha8Rng::seed_from_u64(1);
     for cut in 0..=100 {
         let pairs = noisy_pairs(&mut rng, 100);
-        let whole = summary(pairs.clone());
+        let total = summary(pairs.clone());
         let mut merged = summary(pairs[..cut].to_vec());
         merged.merge(&summary(pairs[cut..].to_vec()));
         assert_eq!(merged.count(), 100);
-        assert_close(merged.y().mean(), whole.y().mean(), 1e-13);
-        assert_close(merged.y().variance(), whole.y().variance(), 1e-13);
-        assert_close(merged.theta(), whole.theta(), 1e-13);
+        assert_close(merged.y().mean(), total.y().mean(), 1e-13);
+        assert_close(merged.y().variance(), total.y().variance(), 1e-13);
+        assert_close(merged.theta(), total.theta(), 1e-13);
     }
 }
 
@@ -125,7 +125,7 @@ fn no_input_gives_nan_or_infinity() {
         let n = [0, 1, 2, 1000, u64::MAX][rng.random_range(0..5)];
         let mut pairs = Comoments::from_sums(n, (a, b), (c, d), e);
         pairs.merge(&summary([(a, b), (c, d)]));
-        let made = Difference {
+        let difference = Difference {
             effect: a,
             variance: b,
             freedom: c,
@@ -146,15 +146,15 @@ fn no_input_gives_nan_or_infinity() {
                     Difference::contrast(&[(e, arm(n, a, b))])
                 ),
                 (
-                    made.test(d),
-                    made.sequence(d, e),
-                    made.mixture_p(d),
-                    made.normal_score(),
-                    made.bounded(d)
+                    difference.test(d),
+                    difference.sequence(d, e),
+                    difference.mixture_p(d),
+                    difference.normal_score(),
+                    difference.bounded(d)
                 ),
                 (
-                    made.posterior(Some(d), e),
-                    made.posterior(None, e),
+                    difference.posterior(Some(d), e),
+                    difference.posterior(None, e),
                     sample_ratio_p(&[n, 3], &[a, b])
                 ),
                 (

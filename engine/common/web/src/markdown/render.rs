@@ -202,16 +202,16 @@ impl<'a> Html<'a> {
     /// Copies raw HTML line by line. Filtered tags keep their width, so that columns stay exact.
     fn raw(&mut self, html: &str, mut start: usize) {
         for line in html.split_inclusive('\n') {
-            let mut pieces = line.trim_end_matches(['\r', '\n']).split('<');
-            let mut filtered = pieces.next().unwrap_or_default().to_owned();
-            for piece in pieces {
-                if is_tag_of(piece, &DISALLOWED_TAGS) {
-                    filtered.extend(["\u{2039}", piece]);
-                } else if is_tag_of(piece, &REMOVED_TAGS) && !piece.starts_with('/') {
+            let mut parts = line.trim_end_matches(['\r', '\n']).split('<');
+            let mut filtered = parts.next().unwrap_or_default().to_owned();
+            for part in parts {
+                if is_tag_of(part, &DISALLOWED_TAGS) {
+                    filtered.extend(["\u{2039}", part]);
+                } else if is_tag_of(part, &REMOVED_TAGS) && !part.starts_with('/') {
                     // An unknown element has no effect.
-                    filtered.extend(["<x", &piece[1..]]);
+                    filtered.extend(["<x", &part[1..]]);
                 } else {
-                    filtered.extend(["<", piece]);
+                    filtered.extend(["<", part]);
                 }
             }
             self.line(&filtered, start);

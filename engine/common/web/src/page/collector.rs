@@ -1,5 +1,5 @@
 use super::{
-    Base, Place, Sink,
+    Base, Position, Sink,
     foreign::{Foreign, Space},
     tag::Tag,
 };
@@ -22,7 +22,7 @@ pub struct Collector<'s, 'l, 't> {
     /// The number of enclosing documents.
     pub(super) depth: usize,
     /// For a nested document, the position of the containing tag.
-    outer: Option<Place>,
+    outer: Option<Position>,
     cursor: Cursor<'t>,
     /// The offset of the next unread byte.
     position: usize,
@@ -38,7 +38,7 @@ pub struct Collector<'s, 'l, 't> {
     capture: Capture,
     text: Vec<u8>,
     /// The position of the element whose text is captured.
-    capture_place: Place,
+    capture_position: Position,
     /// The link whose text is being read.
     pub(super) anchor: Option<usize>,
     /// Whether the open form uses a method other than GET.
@@ -52,7 +52,7 @@ pub struct Collector<'s, 'l, 't> {
 pub struct Outer {
     pub document: u32,
     pub depth: usize,
-    pub place: Place,
+    pub position: Position,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,7 +77,7 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
             sink,
             document,
             depth: outer.as_ref().map_or(0, |outer| outer.depth + 1),
-            outer: outer.map(|outer| outer.place),
+            outer: outer.map(|outer| outer.position),
             cursor: Cursor::new(html),
             position: 0,
             tag_start: 0,
@@ -87,7 +87,7 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
             templates: 0,
             capture: Capture::Visible,
             text: Vec::new(),
-            capture_place: (1, 1),
+            capture_position: (1, 1),
             anchor: None,
             is_form_post: false,
             mount: Vec::new(),
@@ -102,9 +102,9 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
     }
 
     /// Returns the position of the current tag.
-    pub fn place(&mut self) -> Place {
+    pub fn position(&mut self) -> Position {
         match self.outer {
-            Some(place) => place,
+            Some(position) => position,
             None => self.cursor.at(self.tag_start),
         }
     }
@@ -127,7 +127,7 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
         tag: &Tag,
         attribute: &'static str,
     ) -> Option<&mut Draft> {
-        let place = self.place();
+        let position = self.position();
         let draft = Draft::new(
             kind,
             reference,
@@ -135,28 +135,28 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
             attribute,
             self.sink.limits,
         );
-        let at = self.sink.add(self.document, place, draft)?;
+        let at = self.sink.add(self.document, position, draft)?;
         Some(&mut self.sink.drafts[at].1)
     }
 
     /// Adds the URLs of a style attribute.
     pub fn add_style(&mut self, style: &str, tag: &Tag) {
         if css::may_have_urls(style) {
-            let place = self.place();
-            self.add_css(style, place, element(&tag.name), "style");
+            let position = self.position();
+            self.add_css(style, position, element(&tag.name), "style");
         }
     }
 
     fn add_css(
         &mut self,
         style: &str,
-        place: Place,
+        position: Position,
         element: Cow<'static, str>,
         attribute: &'static str,
     ) {
         for found in css::urls(style) {
             let draft = css::draft(&found, element.clone(), attribute, self.sink.limits);
-            if self.sink.add(self.document, place, draft).is_none() {
+            if self.sink.add(self.document, position, draft).is_none() {
                 break;
             }
         }
@@ -164,11 +164,11 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
 
     /// Parses a document nested in an attribute of the current tag.
     pub fn nest(&mut self, html: &str) {
-        let place = self.place();
+        let position = self.position();
         if self.depth >= self.sink.limits.nesting {
             let limit = self.sink.limits.nesting;
             self.sink.problem(Problem::TooDeep {
-                line: place.0,
+                line: position.0,
                 limit,
             });
             return;
@@ -176,17 +176,17 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
         let outer = Outer {
             document: self.document,
             depth: self.depth,
-            place,
+            position,
         };
         Collector::run(html, Some(outer), self.sink);
     }
 
     /// Appends to the text of the open link.
-    pub fn push_anchor_text(&mut self, piece: &str) {
+    pub fn push_anchor_text(&mut self, chunk: &str) {
         if let Some(at) = self.anchor
             && let Some((_, draft)) = self.sink.drafts.get_mut(at)
         {
-            draft.push_text(piece, self.sink.limits);
+            draft.push_text(chunk, self.sink.limits);
         }
     }
 
@@ -198,12 +198,12 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
     fn start_tag(&mut self, tag: &Tag) -> Option<State> {
         self.foreign.start(tag);
         if tag.is_cut {
-            let (line, _) = self.place();
+            let (line, _) = self.position();
             let limit = self.sink.limits.attribute_bytes;
             self.sink.problem(Problem::AttributeTooLong { line, limit });
         }
         if tag.has_more {
-            let (line, _) = self.place();
+            let (line, _) = self.position();
             let limit = self.sink.limits.attributes;
             self.sink
                 .problem(Problem::TooManyAttributes { line, limit });
@@ -235,8 +235,8 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
         let (state, capture) = self.raw_text(tag, is_inert)?;
         self.capture = capture;
         self.sink.has_title |= capture == Capture::Title;
-        self.capture_place = match capture {
-            Capture::Style => self.place(),
+        self.capture_position = match capture {
+            Capture::Style => self.position(),
             _ => (0, 0),
         };
         self.raw_tag.clear();
@@ -312,30 +312,30 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
             return;
         }
         let bytes = std::mem::take(&mut self.text);
-        let piece = String::from_utf8_lossy(&bytes);
+        let chunk = String::from_utf8_lossy(&bytes);
         match self.capture {
             Capture::Visible => {
-                self.push_anchor_text(&piece);
+                self.push_anchor_text(&chunk);
                 if let Some(content) = &mut self.sink.page.content {
-                    content.push_text(&piece);
+                    content.push_text(&chunk);
                 }
                 if let Some(shingles) = &mut self.sink.shingles {
-                    shingles.push(&piece);
+                    shingles.push(&chunk);
                 }
                 self.sink.page.is_shell |=
-                    self.is_in_noscript && piece.to_ascii_lowercase().contains("javascript");
+                    self.is_in_noscript && chunk.to_ascii_lowercase().contains("javascript");
             }
             Capture::Title => {
                 text::push_collapsed(
                     &mut self.sink.title,
                     &mut self.sink.title_chars,
-                    &piece,
+                    &chunk,
                     self.sink.limits.title_chars,
                 );
             }
             Capture::Style => {
-                let place = self.capture_place;
-                self.add_css(&piece, place, Cow::Borrowed("style"), "");
+                let position = self.capture_position;
+                self.add_css(&chunk, position, Cow::Borrowed("style"), "");
             }
             Capture::Nothing => {}
         }
@@ -350,8 +350,8 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
             || self.sink.page.content.is_some()
     }
 
-    fn push_text(&mut self, piece: &[u8]) {
-        if !self.mount.is_empty() && !piece.trim_ascii().is_empty() {
+    fn push_text(&mut self, chunk: &[u8]) {
+        if !self.mount.is_empty() && !chunk.trim_ascii().is_empty() {
             self.mount.clear();
         }
         match self.capture {
@@ -359,14 +359,14 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
             Capture::Visible if self.templates > 0 => return,
             Capture::Visible | Capture::Title => {
                 // A chunk may end within a character, so flush only before an ASCII byte.
-                if self.text.len() > TEXT_BYTES && piece.first().is_some_and(u8::is_ascii) {
+                if self.text.len() > TEXT_BYTES && chunk.first().is_some_and(u8::is_ascii) {
                     self.flush_text();
                 }
             }
             Capture::Style => {
                 let limit = self.sink.limits.style_bytes;
-                if self.text.len() + piece.len() > limit {
-                    let line = self.capture_place.0;
+                if self.text.len() + chunk.len() > limit {
+                    let line = self.capture_position.0;
                     self.sink
                         .problems
                         .add_once(Problem::StyleTooLong { line, limit }, self.sink.limits);
@@ -375,7 +375,7 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
             }
             Capture::Nothing => return,
         }
-        self.text.extend_from_slice(piece);
+        self.text.extend_from_slice(chunk);
     }
 }
 
@@ -435,8 +435,8 @@ impl Emitter for Collector<'_, '_, '_> {
     }
 
     #[inline]
-    fn emit_string(&mut self, piece: &[u8]) {
-        self.push_text(piece);
+    fn emit_string(&mut self, chunk: &[u8]) {
+        self.push_text(chunk);
     }
 
     #[inline]
@@ -485,8 +485,8 @@ impl Emitter for Collector<'_, '_, '_> {
     fn set_force_quirks(&mut self) {}
 
     #[inline]
-    fn push_tag_name(&mut self, piece: &[u8]) {
-        self.tag.name.extend_from_slice(piece);
+    fn push_tag_name(&mut self, chunk: &[u8]) {
+        self.tag.name.extend_from_slice(chunk);
     }
 
     #[inline]
@@ -504,13 +504,13 @@ impl Emitter for Collector<'_, '_, '_> {
     }
 
     #[inline]
-    fn push_attribute_name(&mut self, piece: &[u8]) {
-        self.tag.push_name(piece, self.sink.limits.attribute_bytes);
+    fn push_attribute_name(&mut self, chunk: &[u8]) {
+        self.tag.push_name(chunk, self.sink.limits.attribute_bytes);
     }
 
     #[inline]
-    fn push_attribute_value(&mut self, piece: &[u8]) {
-        self.tag.push_value(piece, self.sink.limits.attribute_bytes);
+    fn push_attribute_value(&mut self, chunk: &[u8]) {
+        self.tag.push_value(chunk, self.sink.limits.attribute_bytes);
     }
 
     #[inline]

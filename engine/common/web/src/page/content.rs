@@ -43,9 +43,9 @@ impl Content {
         self.chars >= TEXT_CHARS
     }
 
-    pub(super) fn push_text(&mut self, piece: &str) {
-        text::push_collapsed(&mut self.text, &mut self.chars, piece, TEXT_CHARS);
-        self.outline.push_text(piece, TEXT_CHARS);
+    pub(super) fn push_text(&mut self, chunk: &str) {
+        text::push_collapsed(&mut self.text, &mut self.chars, chunk, TEXT_CHARS);
+        self.outline.push_text(chunk, TEXT_CHARS);
     }
 
     /// Collects the page's metadata from a tag. Most tags also end a word.

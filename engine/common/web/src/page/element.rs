@@ -243,7 +243,7 @@ impl Collector<'_, '_, '_> {
 
     fn base(&mut self, tag: &Tag) {
         let Some(href) = tag.get(b"href") else { return };
-        let (line, _) = self.place();
+        let (line, _) = self.position();
         let base = &mut self.sink.bases[self.document as usize];
         // Only the first `<base href>` applies.
         if base.href.is_none() {

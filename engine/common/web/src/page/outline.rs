@@ -120,12 +120,12 @@ impl Outline {
             .filter(|heading| !heading.is_empty())
     }
 
-    pub fn push_text(&mut self, piece: &str, limit: usize) {
+    pub fn push_text(&mut self, chunk: &str, limit: usize) {
         if self.context.is_left_out || (self.has_main && !self.context.is_main) {
             return;
         }
         let before = self.text.len();
-        for part in piece.split(text::is_invisible) {
+        for part in chunk.split(text::is_invisible) {
             text::push_collapsed(&mut self.text, &mut self.chars, part, limit);
         }
         if self.context.is_link {

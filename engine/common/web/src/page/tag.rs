@@ -49,26 +49,26 @@ impl Tag {
         });
     }
 
-    pub fn push_name(&mut self, piece: &[u8], limit: usize) {
-        self.push(piece, limit, |attribute| attribute.value = attribute.end);
+    pub fn push_name(&mut self, chunk: &[u8], limit: usize) {
+        self.push(chunk, limit, |attribute| attribute.value = attribute.end);
     }
 
-    pub fn push_value(&mut self, piece: &[u8], limit: usize) {
-        self.push(piece, limit, |_| {});
+    pub fn push_value(&mut self, chunk: &[u8], limit: usize) {
+        self.push(chunk, limit, |_| {});
     }
 
-    fn push(&mut self, piece: &[u8], limit: usize, then: impl FnOnce(&mut Attribute)) {
+    fn push(&mut self, chunk: &[u8], limit: usize, then: impl FnOnce(&mut Attribute)) {
         let Some(attribute) = self.attributes.last_mut() else {
             return;
         };
         if self.is_skipping {
             return;
         }
-        if attribute.end - attribute.start + piece.len() > limit {
+        if attribute.end - attribute.start + chunk.len() > limit {
             self.is_cut = true;
             return;
         }
-        self.bytes.extend_from_slice(piece);
+        self.bytes.extend_from_slice(chunk);
         attribute.end = self.bytes.len();
         then(attribute);
     }

@@ -4,7 +4,7 @@ use crate::text::{escaped, is_unreserved, push_escape};
 #[derive(Clone)]
 pub struct Pattern {
     /// The literal segments between wildcards. The first must match the start of the path.
-    pieces: Vec<Box<str>>,
+    segments: Vec<Box<str>>,
     /// Whether the pattern ends in `$`, so that the last segment must match the end of the path.
     is_anchored: bool,
     octets: usize,
@@ -20,18 +20,18 @@ impl Pattern {
         if !matches!(value.first(), Some(b'/' | b'*')) {
             return None;
         }
-        let normal = normalise(value, Wildcards::Kept);
+        let normal = normalise(value, Wildcards::Preserved);
         // Collapse adjacent wildcards. The first and last segments are kept because they anchor the start and end of
         // the path.
         let count = normal.split('*').count();
-        let pieces = normal.split('*').enumerate();
-        let pieces = pieces
-            .filter(|(at, piece)| *at == 0 || at + 1 == count || !piece.is_empty())
-            .map(|(_, piece)| piece.into())
+        let segments = normal.split('*').enumerate();
+        let segments = segments
+            .filter(|(at, segment)| *at == 0 || at + 1 == count || !segment.is_empty())
+            .map(|(_, segment)| segment.into())
             .collect();
         Some(Pattern {
             octets: normal.len() + usize::from(is_anchored),
-            pieces,
+            segments,
             is_anchored,
         })
     }
@@ -46,15 +46,15 @@ impl Pattern {
     /// Each segment is matched at its first occurrence after the previous one: if a later occurrence leads to a match,
     /// so does the first. No backtracking is needed.
     pub fn matches(&self, path: &str) -> bool {
-        let Some(mut rest) = path.strip_prefix(&*self.pieces[0]) else {
+        let Some(mut rest) = path.strip_prefix(&*self.segments[0]) else {
             return false;
         };
-        let [_, middle @ .., last] = &*self.pieces else {
+        let [_, middle @ .., last] = &*self.segments else {
             return !self.is_anchored || rest.is_empty();
         };
-        for piece in middle {
-            match rest.find(&**piece) {
-                Some(at) => rest = &rest[at + piece.len()..],
+        for segment in middle {
+            match rest.find(&**segment) {
+                Some(at) => rest = &rest[at + segment.len()..],
                 None => return false,
             }
         }
@@ -68,7 +68,7 @@ impl Pattern {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Wildcards {
-    Kept,
+    Preserved,
     Escaped,
 }
 
@@ -100,7 +100,7 @@ fn normalise(bytes: &[u8], wildcards: Wildcards) -> String {
         }
         at += 1;
         match byte {
-            b'*' if wildcards == Wildcards::Kept => out.push('*'),
+            b'*' if wildcards == Wildcards::Preserved => out.push('*'),
             b'*' | b'$' => push_escape(&mut out, byte),
             b'?' => {
                 is_query = true;

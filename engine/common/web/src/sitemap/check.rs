@@ -44,7 +44,7 @@ struct Open {
     space: String,
     /// The count of each kind of child so far, and the schema index of the last child.
     counts: Vec<usize>,
-    place: usize,
+    last_index: usize,
     text: String,
 }
 
@@ -87,7 +87,7 @@ pub fn check(bytes: &[u8]) -> Checked {
     }
     match checker.read(&xml) {
         Ok(()) => checker.finish(),
-        Err(why) => checker.fault(format!("the file is not well-formed XML: {why}")),
+        Err(reason) => checker.fault(format!("the file is not well-formed XML: {reason}")),
     }
     checker.checked
 }
@@ -133,16 +133,16 @@ impl Checker<'_> {
         }
     }
 
-    fn text(&mut self, piece: &str) {
+    fn text(&mut self, chunk: &str) {
         match self.open.last_mut() {
             _ if self.unknown > 0 => {}
             Some(open) if matches!(open.rule.content, Content::Text(_)) => {
-                open.text.push_str(piece)
+                open.text.push_str(chunk)
             }
-            _ if text::trim(piece).is_empty() => {}
+            _ if text::trim(chunk).is_empty() => {}
             _ => self.fault(format!(
                 "unexpected text `{}` outside a field",
-                text::prefix(piece.trim(), 60)
+                text::prefix(chunk.trim(), 60)
             )),
         }
     }
@@ -160,23 +160,23 @@ impl Checker<'_> {
             self.unknown += 1;
             return Ok(());
         };
-        for (wanted, value) in rule.attributes {
-            let Some(attribute) = tag.try_get_attribute(wanted)? else {
-                self.fault(format!("<{name}> requires the attribute {wanted}"));
+        for (attribute_name, value) in rule.attributes {
+            let Some(attribute) = tag.try_get_attribute(attribute_name)? else {
+                self.fault(format!("<{name}> requires the attribute {attribute_name}"));
                 continue;
             };
-            let given = unescape(&String::from_utf8_lossy(&attribute.value))?.into_owned();
-            self.judge(wanted, &given, *value);
-            if *wanted == "href" {
+            let actual = unescape(&String::from_utf8_lossy(&attribute.value))?.into_owned();
+            self.check_value(attribute_name, &actual, *value);
+            if *attribute_name == "href" {
                 let (line, _) = self.cursor.at(self.at);
-                self.named.push((self.page, url_hash(&given), line));
+                self.named.push((self.page, url_hash(&actual), line));
             }
         }
         self.open.push(Open {
             rule,
             space,
             counts: vec![0; children(rule).len()],
-            place: 0,
+            last_index: 0,
             text: String::new(),
         });
         Ok(())
@@ -195,37 +195,39 @@ impl Checker<'_> {
         };
         let (within, known) = (parent.rule.name, children(parent.rule));
         if space != parent.space && within == "url" {
-            parent.place = known.len();
+            parent.last_index = known.len();
             let extension = EXTENDING
                 .iter()
                 .zip(EXTENSIONS)
                 .find(|(rule, _)| rule.name == name);
             return match extension {
-                Some((rule, (_, wanted))) if wanted == space => Ok(rule),
-                Some((_, (_, wanted))) => Err(format!("<{name}> requires the namespace {wanted}")),
+                Some((rule, (_, expected))) if expected == space => Ok(rule),
+                Some((_, (_, expected))) => {
+                    Err(format!("<{name}> requires the namespace {expected}"))
+                }
                 None => Err(format!("<{name}> does not belong to a known extension")),
             };
         }
-        let place = known
+        let index = known
             .iter()
             .position(|rule| rule.name == name && space == parent.space);
-        let place = place.ok_or_else(|| format!("<{name}> is not allowed in <{within}>"))?;
-        parent.counts[place] += 1;
-        let is_late = std::mem::replace(&mut parent.place, place) > place;
+        let index = index.ok_or_else(|| format!("<{name}> is not allowed in <{within}>"))?;
+        parent.counts[index] += 1;
+        let is_late = std::mem::replace(&mut parent.last_index, index) > index;
         if is_late && matches!(parent.rule.content, Content::Sequence(_)) {
             return Err(format!("<{name}> must appear earlier in <{within}>"));
         }
-        match parent.counts[place] > *known[place].times.end() {
+        match parent.counts[index] > *known[index].times.end() {
             true => Err(format!("<{within}> has too many <{name}>")),
-            false => Ok(&known[place]),
+            false => Ok(&known[index]),
         }
     }
 
-    fn judge(&mut self, name: &str, given: &str, (is_right, wanted): Value) {
-        if !is_right(given) {
+    fn check_value(&mut self, name: &str, actual: &str, (is_right, expected): Value) {
+        if !is_right(actual) {
             self.fault(format!(
-                "{name} is `{}`, but must be {wanted}",
-                text::prefix(given, 80)
+                "{name} is `{}`, but must be {expected}",
+                text::prefix(actual, 80)
             ));
         }
     }
@@ -246,7 +248,7 @@ impl Checker<'_> {
             return;
         };
         if let Content::Text(value) = rule.content {
-            self.judge(rule.name, text::trim(&text), value);
+            self.check_value(rule.name, text::trim(&text), value);
         }
         for (child, count) in children(rule).iter().zip(counts) {
             if count < *child.times.start() {
@@ -288,11 +290,11 @@ impl Checker<'_> {
             .iter()
             .map(|(from, to, _)| (*from, *to))
             .collect();
-        let room = FAULTS - self.checked.faults.len();
+        let remaining = FAULTS - self.checked.faults.len();
         let is_one_way = |(from, to, _): &&(u64, u64, u32)| {
             self.pages.contains(to) && !pairs.contains(&(*to, *from))
         };
-        for (.., line) in self.named.iter().filter(is_one_way).take(room) {
+        for (.., line) in self.named.iter().filter(is_one_way).take(remaining) {
             let message = "the page in this language does not link back".to_owned();
             self.checked.faults.push(Fault {
                 line: *line,

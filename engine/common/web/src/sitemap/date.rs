@@ -98,8 +98,8 @@ fn leading_date(text: &str) -> Option<Date> {
     date.parse().ok().filter(|date: &Date| date.year() > 0)
 }
 
-fn digits(text: &str, place: std::ops::Range<usize>) -> Option<u32> {
-    let all = text.as_bytes().get(place)?;
+fn digits(text: &str, range: std::ops::Range<usize>) -> Option<u32> {
+    let all = text.as_bytes().get(range)?;
     all.iter().try_fold(0, |sum, digit| {
         Some(sum * 10 + char::from(*digit).to_digit(10)?)
     })

@@ -95,10 +95,10 @@ impl Facts {
             videos: videos(page),
             ..Facts::default()
         };
-        let mut room = URL_BYTES;
+        let mut remaining = URL_BYTES;
         let mut fitting = |link| {
             let url = target(link)?;
-            room = room.checked_sub(url.len())?;
+            remaining = remaining.checked_sub(url.len())?;
             Some(url)
         };
         for link in &page.links {

@@ -26,16 +26,16 @@ const COLUMNS: [&[&str]; 4] = [
     &["priority"],
 ];
 
-fn line_error(line: u64, why: impl std::fmt::Display) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("line {line}: {why}"))
+fn line_error(line: u64, reason: impl std::fmt::Display) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("line {line}: {reason}"))
 }
 
-/// Calls `each` for every page in a list: one URL per line, a table, or JSON with the fields of [`Listing`]. A table is
+/// Calls `visit` for every page in a list: one URL per line, a table, or JSON with the fields of [`Listing`]. A table is
 /// recognised by its header, or by a file name that ends in `.csv` or `.tsv`.
 pub fn read_list(
     name: &str,
     input: &mut dyn Read,
-    each: &mut dyn FnMut(Listing) -> io::Result<()>,
+    visit: &mut dyn FnMut(Listing) -> io::Result<()>,
 ) -> io::Result<()> {
     let mut input = holdfast_tabular::open(input, &Options::default()).map_err(unreadable)?;
     let begin = input.text();
@@ -49,15 +49,15 @@ pub fn read_list(
         (Some(b'<'), _) => Err(line_error(1, "this is XML or HTML, not a list of URLs")),
         (Some(b'{' | b'['), _) => {
             input.consume(start);
-            read_json(input, each)
+            read_json(input, visit)
         }
         (_, Some(header)) => {
             input.consume(header.length);
             let rows = Reader::new(input, Splitter::lenient(header.separator));
-            read_table(rows, &header, each)
+            read_table(rows, &header, visit)
         }
         // No URL has this separator, so each line is one cell.
-        _ => read_lines(Reader::new(input, Splitter::lenient(0)), each),
+        _ => read_lines(Reader::new(input, Splitter::lenient(0)), visit),
     }
 }
 
@@ -87,7 +87,7 @@ fn text_of(text: &str) -> String {
 
 fn read_lines(
     mut lines: Reader<'_>,
-    each: &mut dyn FnMut(Listing) -> io::Result<()>,
+    visit: &mut dyn FnMut(Listing) -> io::Result<()>,
 ) -> io::Result<()> {
     while let Some(number) = next_row(&mut lines, 0)? {
         let mut url = text_of(lines.text());
@@ -97,10 +97,10 @@ fn read_lines(
         );
         if !url.is_empty() && !url.starts_with('#') {
             if has_columns(&url) {
-                let why = "the line has several columns; name them in a header line, such as `url,lastmod`";
-                return Err(line_error(number, why));
+                let reason = "the line has several columns; name them in a header line, such as `url,lastmod`";
+                return Err(line_error(number, reason));
             }
-            each(Listing {
+            visit(Listing {
                 url,
                 ..Listing::default()
             })?;
@@ -123,7 +123,7 @@ struct Header {
     length: usize,
     separator: u8,
     /// The indexes of the [`COLUMNS`].
-    places: [Option<usize>; 4],
+    indexes: [Option<usize>; 4],
 }
 
 /// Splits a line at the most preferred separator that it contains, or else at commas.
@@ -141,30 +141,30 @@ fn find_header(begin: &str) -> Option<Header> {
     let mut lines = top_lines(begin, Separators::new(None)).take(TOP_LINES);
     lines.find_map(|line| {
         let split = split(line)?;
-        let places = places(&split.cells);
-        let is_header = places[0].is_some() && !line.text.contains("//");
+        let indexes = column_indexes(&split.cells);
+        let is_header = indexes[0].is_some() && !line.text.contains("//");
         is_header.then_some(Header {
             lines: line.number - 1 + split.extent.lines,
             length: line.offset + split.extent.length,
             separator: split.separator,
-            places,
+            indexes,
         })
     })
 }
 
 /// Finds the [`COLUMNS`] in a header.
-fn places(cells: &[Cell<'_>]) -> [Option<usize>; 4] {
+fn column_indexes(cells: &[Cell<'_>]) -> [Option<usize>; 4] {
     let name = |cell: &Cell<'_>| {
         let name = cell.text.to_ascii_lowercase();
         name.replace(|c: char| !c.is_ascii_alphabetic() && c != '/', "")
     };
     let names: Vec<String> = cells.iter().map(name).collect();
-    let place = |known: &[&str]| {
+    let index_of = |known: &[&str]| {
         known
             .iter()
             .find_map(|known| names.iter().position(|name| name == known))
     };
-    COLUMNS.map(place)
+    COLUMNS.map(index_of)
 }
 
 /// Finds the URL column of a table that has no header, or no known name for that column.
@@ -178,16 +178,16 @@ fn guess_header(name: &str, begin: &str) -> Option<Header> {
     let mut above: Option<Line<'_>> = None;
     for line in top_lines(begin, Separators::new(None)).take(TOP_LINES) {
         if let Some(row) = split(line)
-            && let Some(place) = row.cells.iter().position(is_url)
+            && let Some(index) = row.cells.iter().position(is_url)
         {
             let above = above.filter(|above| row.cells.len() > 1 && !above.text.starts_with('#'));
             let mut splits = above.into_iter().flat_map(Line::splits);
             let header =
                 splits.find(|split| split.separator == row.separator && split.cells.len() > 1);
-            let mut places = header
+            let mut indexes = header
                 .as_ref()
-                .map_or([None; 4], |header| places(&header.cells));
-            places[0] = Some(place);
+                .map_or([None; 4], |header| column_indexes(&header.cells));
+            indexes[0] = Some(index);
 
             let is_table = header.is_some()
                 || [".csv", ".tsv", ".xlsx"]
@@ -197,7 +197,7 @@ fn guess_header(name: &str, begin: &str) -> Option<Header> {
                 lines: line.number - 1,
                 length: line.offset,
                 separator: row.separator,
-                places,
+                indexes,
             });
         }
         above = Some(line);
@@ -208,14 +208,14 @@ fn guess_header(name: &str, begin: &str) -> Option<Header> {
 fn read_table(
     mut rows: Reader<'_>,
     header: &Header,
-    each: &mut dyn FnMut(Listing) -> io::Result<()>,
+    visit: &mut dyn FnMut(Listing) -> io::Result<()>,
 ) -> io::Result<()> {
     while let Some(line) = next_row(&mut rows, header.lines)? {
-        let cell = |place: Option<usize>| {
-            let text = text_of(&rows.cells().nth(place?)?.unescaped());
+        let cell = |index: Option<usize>| {
+            let text = text_of(&rows.cells().nth(index?)?.unescaped());
             Some(text).filter(|text| !text.is_empty())
         };
-        let [Some(url), lastmod, frequency, priority] = header.places.map(cell) else {
+        let [Some(url), lastmod, frequency, priority] = header.indexes.map(cell) else {
             continue;
         };
         let frequency = frequency.map(|word| serde_json::from_value(word.to_lowercase().into()));
@@ -228,7 +228,7 @@ fn read_table(
                 )
             })
         });
-        each(Listing {
+        visit(Listing {
             url,
             lastmod,
             changefreq: frequency
@@ -242,12 +242,12 @@ fn read_table(
 }
 
 /// Parses a sequence of objects, or arrays of objects and URLs.
-fn read_json(input: impl Read, each: &mut dyn FnMut(Listing) -> io::Result<()>) -> io::Result<()> {
+fn read_json(input: impl Read, visit: &mut dyn FnMut(Listing) -> io::Result<()>) -> io::Result<()> {
     let mut number = 0;
     for value in serde_json::Deserializer::from_reader(input).into_iter() {
         let values = match value? {
             serde_json::Value::Array(all) => all,
-            one => vec![one],
+            single => vec![single],
         };
         for mut value in values {
             number += 1;
@@ -261,7 +261,7 @@ fn read_json(input: impl Read, each: &mut dyn FnMut(Listing) -> io::Result<()>) 
             if let Some(word) = value["changefreq"].as_str().map(str::to_lowercase) {
                 value["changefreq"] = word.into();
             }
-            each(match value {
+            visit(match value {
                 serde_json::Value::String(url) => Listing {
                     url,
                     ..Listing::default()

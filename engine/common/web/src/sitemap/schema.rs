@@ -43,7 +43,7 @@ const fn element(name: &'static str, times: RangeInclusive<usize>, content: Cont
     }
 }
 
-const fn one(name: &'static str, value: Value) -> Element {
+const fn required(name: &'static str, value: Value) -> Element {
     element(name, 1..=1, Content::Text(value))
 }
 
@@ -68,11 +68,11 @@ fn is_url(text: &str) -> bool {
     url::Url::parse(text).is_ok_and(|url| matches!(url.scheme(), "http" | "https"))
 }
 
-fn is_decimal(text: &str, most: f64) -> bool {
+fn is_decimal(text: &str, max: f64) -> bool {
     !text.contains(['e', 'E'])
         && text
             .parse()
-            .is_ok_and(|number| (0.0..=most).contains(&number))
+            .is_ok_and(|number| (0.0..=max).contains(&number))
 }
 
 const TEXT: Value = (|_| true, "a text");
@@ -108,7 +108,7 @@ const COUNTRIES: Value = (
 const PLATFORMS: Value = (
     |text| {
         text.split_whitespace()
-            .all(|one| matches!(one, "web" | "mobile" | "tv"))
+            .all(|platform| matches!(platform, "web" | "mobile" | "tv"))
     },
     "web, mobile or tv",
 );
@@ -118,12 +118,12 @@ const fn text_up_to<const CHARS: usize>(description: &'static str) -> Value {
 }
 
 const PAGE: &[Element] = &[
-    one("loc", LOC),
+    required("loc", LOC),
     maybe("lastmod", DATE),
     maybe("changefreq", FREQUENCY),
     maybe("priority", PRIORITY),
 ];
-const PART: &[Element] = &[one("loc", LOC), maybe("lastmod", DATE)];
+const PART: &[Element] = &[required("loc", LOC), maybe("lastmod", DATE)];
 const PAGES: &[Element] = &[element("url", 1..=usize::MAX, Content::Sequence(PAGE))];
 const PARTS: &[Element] = &[element("sitemap", 1..=usize::MAX, Content::Sequence(PART))];
 
@@ -134,7 +134,7 @@ pub(super) const ROOTS: &[Element] = &[
 ];
 
 const IMAGE: &[Element] = &[
-    one("loc", URL),
+    required("loc", URL),
     maybe("caption", TEXT),
     maybe("geo_location", TEXT),
     maybe("title", TEXT),
@@ -142,9 +142,9 @@ const IMAGE: &[Element] = &[
 ];
 
 const VIDEO: &[Element] = &[
-    one("thumbnail_loc", URL),
-    one("title", text_up_to::<100>("at most 100 characters")),
-    one(
+    required("thumbnail_loc", URL),
+    required("title", text_up_to::<100>("at most 100 characters")),
+    required(
         "description",
         text_up_to::<2048>("at most 2,048 characters"),
     ),
@@ -172,8 +172,8 @@ const VIDEO: &[Element] = &[
 ];
 
 const PUBLICATION: &[Element] = &[
-    one("name", TEXT),
-    one(
+    required("name", TEXT),
+    required(
         "language",
         (
             is_language,
@@ -187,8 +187,8 @@ const ACCESS: Value = (
 );
 const NEWS: &[Element] = &[
     element("publication", 1..=1, Content::All(PUBLICATION)),
-    one("publication_date", DATE),
-    one("title", TEXT),
+    required("publication_date", DATE),
+    required("title", TEXT),
     maybe("access", ACCESS),
     maybe("genres", TEXT),
     maybe("keywords", TEXT),

@@ -18,7 +18,7 @@ const NEWS_DAYS: u32 = 2;
 #[derive(Debug, Default)]
 pub struct Survey {
     /// The index of each page, by URL hash.
-    places: FxHashMap<u64, u32>,
+    indexes: FxHashMap<u64, u32>,
     aliases: FxHashMap<u64, u64>,
     /// The concatenated links of all pages, and the end offset for each page.
     links: Vec<u64>,
@@ -61,7 +61,7 @@ impl Survey {
     /// Records a page or a redirect.
     pub fn see(&mut self, url: &str, facts: &Facts) {
         let hash = url_hash(url);
-        self.places.insert(hash, self.ends.len() as u32);
+        self.indexes.insert(hash, self.ends.len() as u32);
         if self.links.len() < LINKS {
             match &facts.canonical {
                 Some(canonical) => self.links.push(url_hash(canonical)),
@@ -83,16 +83,16 @@ impl Survey {
 
     /// Computes the PageRank of all pages. If `publication` is given, the latest articles are listed as news.
     pub fn rank(mut self, publication: Option<String>) -> Ranked {
-        let (mut links, mut from, mut kept) = (std::mem::take(&mut self.links), 0, 0);
+        let (mut links, mut from, mut retained) = (std::mem::take(&mut self.links), 0, 0);
         for end in &mut self.ends {
             for at in from..*end as usize {
-                let aliased = || self.places.get(self.aliases.get(&links[at])?);
-                if let Some(place) = self.places.get(&links[at]).or_else(aliased) {
-                    links[kept] = u64::from(*place);
-                    kept += 1;
+                let aliased = || self.indexes.get(self.aliases.get(&links[at])?);
+                if let Some(index) = self.indexes.get(&links[at]).or_else(aliased) {
+                    links[retained] = u64::from(*index);
+                    retained += 1;
                 }
             }
-            (from, *end) = (*end as usize, kept as u32);
+            (from, *end) = (*end as usize, retained as u32);
         }
         let mut ranks = vec![UNIT; self.ends.len()];
         for _ in 0..ROUNDS {
@@ -117,8 +117,8 @@ impl Survey {
 impl Ranked {
     /// Returns the PageRank of a page: 1 if no page links to it.
     pub fn page_rank(&self, url: &str) -> f64 {
-        let place = self.survey.places.get(&url_hash(url));
-        place.map_or(UNIT, |place| self.ranks[*place as usize]) as f64 / UNIT as f64
+        let index = self.survey.indexes.get(&url_hash(url));
+        index.map_or(UNIT, |index| self.ranks[*index as usize]) as f64 / UNIT as f64
     }
 
     /// Returns the listing of a page, without `changefreq`, or the reason why it is omitted.
@@ -129,10 +129,10 @@ impl Ranked {
         if original.is_some_and(|(_, original)| *original != hash) {
             return Err(Omission::Duplicate);
         }
-        let place = self.survey.places.get(&hash);
+        let index = self.survey.indexes.get(&hash);
         let rank = match self.survey.home {
             Some((_, home)) if home == hash && url.ends_with('/') => self.highest,
-            _ => place.map_or(UNIT, |place| self.ranks[*place as usize]),
+            _ => index.map_or(UNIT, |index| self.ranks[*index as usize]),
         };
         Ok(Listing {
             url,
@@ -153,7 +153,7 @@ impl Ranked {
         let steps = |rank: u64| u128::from(rank * 16 / UNIT).saturating_pow(4).ilog2() - 16;
         match steps(self.highest) {
             0 => 0.5,
-            most => f64::from(1 + (9 * steps(rank) + most / 2) / most) / 10.0,
+            max => f64::from(1 + (9 * steps(rank) + max / 2) / max) / 10.0,
         }
     }
 

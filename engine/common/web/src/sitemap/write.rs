@@ -97,8 +97,8 @@ impl fmt::Display for Summary {
     /// Writes a line for each kind of omission.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut all = self.omitted.iter();
-        all.try_for_each(|(why, Omitted { count, example })| {
-            writeln!(f, "omitted: {why}: {count}, such as {example}")
+        all.try_for_each(|(reason, Omitted { count, example })| {
+            writeln!(f, "omitted: {reason}: {count}, such as {example}")
         })
     }
 }
@@ -185,18 +185,22 @@ impl Writer {
     }
 
     /// Records an omission.
-    pub fn omit(&mut self, why: Omission, url: &str) {
-        let omitted = self.summary.omitted.entry(why).or_insert_with(|| Omitted {
-            count: 0,
-            example: text::prefix(url, 200).to_owned(),
-        });
+    pub fn omit(&mut self, reason: Omission, url: &str) {
+        let omitted = self
+            .summary
+            .omitted
+            .entry(reason)
+            .or_insert_with(|| Omitted {
+                count: 0,
+                example: text::prefix(url, 200).to_owned(),
+            });
         omitted.count += 1;
     }
 
     /// Adds a page. Returns a file if one became full.
     pub fn add(&mut self, mut page: Listing) -> Option<File> {
         match self.admit(&mut page.url) {
-            Err(why) => self.omit(why, &page.url),
+            Err(reason) => self.omit(reason, &page.url),
             Ok(()) if page.alternates.is_empty() => self.write(&page),
             Ok(()) => self.waiting.push(page),
         }
@@ -256,23 +260,33 @@ impl Writer {
         let mut pages = std::mem::take(&mut self.waiting);
         let mut named = BTreeSet::new();
         for page in &mut pages {
-            let made_absolute =
-                |one: &mut Alternate| self.absolute(&one.url).map(|url| one.url = url).is_some();
+            let made_absolute = |alternate: &mut Alternate| {
+                self.absolute(&alternate.url)
+                    .map(|url| alternate.url = url)
+                    .is_some()
+            };
             page.alternates.retain_mut(made_absolute);
             page.alternates.sort();
             page.alternates.dedup();
-            let targets = page.alternates.iter().map(|one| url_hash(&one.url));
+            let targets = page
+                .alternates
+                .iter()
+                .map(|alternate| url_hash(&alternate.url));
             named.extend(targets.map(|target| (url_hash(&page.url), target)));
         }
         for mut page in pages {
-            for one in std::mem::take(&mut page.alternates) {
-                let is_ours = one.url.starts_with(self.base.as_str());
-                match !is_ours || named.contains(&(url_hash(&one.url), url_hash(&page.url))) {
-                    true => page.alternates.push(one),
+            for alternate in std::mem::take(&mut page.alternates) {
+                let is_ours = alternate.url.starts_with(self.base.as_str());
+                match !is_ours || named.contains(&(url_hash(&alternate.url), url_hash(&page.url))) {
+                    true => page.alternates.push(alternate),
                     false => self.omit(Omission::OneWay, &page.url),
                 }
             }
-            if page.alternates.iter().all(|one| one.url == page.url) {
+            if page
+                .alternates
+                .iter()
+                .all(|alternate| alternate.url == page.url)
+            {
                 page.alternates.clear();
             }
             self.write(&page);
@@ -282,15 +296,15 @@ impl Writer {
     fn write(&mut self, page: &Listing) {
         let entry = self.entry(page);
         let bytes = self.part.xml.len() + entry.xml.len() + FRAME_BYTES;
-        let has_all_news = self.part.news + entry.news > NEWS_LIMIT;
-        if self.part.urls == URL_LIMIT || bytes > BYTE_LIMIT || has_all_news {
+        let is_full_of_articles = self.part.news + entry.news > NEWS_LIMIT;
+        if self.part.urls == URL_LIMIT || bytes > BYTE_LIMIT || is_full_of_articles {
             self.close_part();
         }
         let part = &mut self.part;
         part.xml.push_str(&entry.xml);
         part.urls += 1;
         part.news += entry.news;
-        part.uses = std::array::from_fn(|one| part.uses[one] || entry.uses[one]);
+        part.uses = std::array::from_fn(|index| part.uses[index] || entry.uses[index]);
         part.lastmod = part.lastmod.take().max(entry.lastmod);
         self.summary.urls += 1;
     }
@@ -319,7 +333,10 @@ impl Writer {
             self.omit(Omission::Date, &page.url);
         }
         xml.optional("lastmod", lastmod.as_deref());
-        xml.optional("changefreq", page.changefreq.map(|how| how.name()));
+        xml.optional(
+            "changefreq",
+            page.changefreq.map(|frequency| frequency.name()),
+        );
         match page.priority {
             Some(priority) if (0.0..=1.0).contains(&priority) => {
                 let hundredths = format!("{:.2}", priority.abs());
@@ -331,10 +348,13 @@ impl Writer {
         }
         let images = page.images.iter().take(IMAGE_LIMIT);
         let videos = page.videos.iter().take(VIDEO_LIMIT);
-        let extensions = (page.alternates.iter().map(|one| (0, Some(alternate(one)))))
-            .chain(images.map(|url| (1, self.image(url))))
-            .chain(videos.map(|video| (2, self.video(video))))
-            .chain(page.news.iter().map(|article| (3, news(article))));
+        let extensions = (page
+            .alternates
+            .iter()
+            .map(|link| (0, Some(alternate(link)))))
+        .chain(images.map(|url| (1, self.image(url))))
+        .chain(videos.map(|video| (2, self.video(video))))
+        .chain(page.news.iter().map(|article| (3, news(article))));
         let mut uses = [false; 4];
         for (kind, text) in extensions.collect::<Vec<_>>() {
             match text {
@@ -385,7 +405,10 @@ impl Writer {
 
 impl Part {
     fn framed(&self) -> String {
-        let used = schema::EXTENSIONS.iter().zip(self.uses).filter(|one| one.1);
+        let used = schema::EXTENSIONS
+            .iter()
+            .zip(self.uses)
+            .filter(|extension| extension.1);
         let used: Vec<_> = used
             .map(|((prefix, space), _)| (format!("xmlns:{prefix}"), *space))
             .collect();
@@ -407,12 +430,12 @@ fn start_file(root: &str, namespaces: &[(&str, &str)]) -> String {
     xml.take() + "\n"
 }
 
-fn alternate(one: &Alternate) -> String {
-    let language = one.language.replace('_', "-");
+fn alternate(link: &Alternate) -> String {
+    let language = link.language.replace('_', "-");
     let attributes = [
         ("rel", "alternate"),
         ("hreflang", &language),
-        ("href", &one.url),
+        ("href", &link.url),
     ];
     let mut xml = Xml::new(STYLE);
     xml.empty("xhtml:link", &attributes);
@@ -420,8 +443,8 @@ fn alternate(one: &Alternate) -> String {
 }
 
 fn news(article: &News) -> Option<String> {
-    let whole = article.language.to_ascii_lowercase().replace('_', "-");
-    let language = match whole.as_str() {
+    let tag = article.language.to_ascii_lowercase().replace('_', "-");
+    let language = match tag.as_str() {
         "zh-tw" | "zh-hant" | "zh-hk" => "zh-tw",
         "zh" | "zh-cn" | "zh-hans" => "zh-cn",
         other => other.split('-').next().filter(|l| schema::is_language(l))?,

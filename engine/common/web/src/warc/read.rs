@@ -48,7 +48,7 @@ impl Iterator for Reader<'_> {
         self.records += 1;
         let read = read_record(self.input.as_mut()?).map_err(|error| {
             self.input = None;
-            let why = match error.kind() {
+            let reason = match error.kind() {
                 io::ErrorKind::UnexpectedEof => {
                     "the file ends in the middle of the record".to_owned()
                 }
@@ -56,7 +56,7 @@ impl Iterator for Reader<'_> {
             };
             WarcError {
                 record: self.records,
-                why,
+                why: reason,
             }
         });
         read.transpose()

@@ -66,8 +66,8 @@ proptest! {
         html in "(</?(main|nav|h1|dt|dd|p|div|a|article|footer)( class=menu| href=/| role=main)?>|é|word| ){0,40}"
     ) {
         let content = content(&html);
-        let mut whole = content.text.chars();
-        prop_assert!(content.main_text().chars().all(|letter| letter == ' ' || whole.any(|other| other == letter)));
+        let mut full = content.text.chars();
+        prop_assert!(content.main_text().chars().all(|letter| letter == ' ' || full.any(|other| other == letter)));
         prop_assert!(content.headings().all(|heading| content.main_text().contains(heading)));
     }
 }

@@ -105,7 +105,7 @@ fn a_short_link_is_not_a_link() {
 }
 
 /// Fragments of Markdown syntax.
-const PIECES: [&str; 32] = [
+const FRAGMENTS: [&str; 32] = [
     "\n", "\r\n", "\n\n", " ", "\t", "# ", "> ", "- ", "---", "|", "[", "]", "![", "(", ")", "[]",
     "[^a]", ": ", "*", "__", "`", "\\", "<", ">", "<h1>", "<base", "&amp;", "http://", "www.", "a",
     "\u{e9}", "!!! ",
@@ -113,8 +113,8 @@ const PIECES: [&str; 32] = [
 
 proptest! {
     #[test]
-    fn links_are_numbered_in_source_order(pieces in prop::collection::vec(prop::sample::select(&PIECES[..]), 0..40)) {
-        let text = pieces.concat();
+    fn links_are_numbered_in_source_order(fragments in prop::collection::vec(prop::sample::select(&FRAGMENTS[..]), 0..40)) {
+        let text = fragments.concat();
         let links = parse(&text).links;
         prop_assert!(links.is_sorted_by_key(|link| (link.line, link.column)));
         for (link, ordinal) in links.iter().zip(0..) {

@@ -314,7 +314,7 @@ fn documents_in_documents() {
 }
 
 #[test]
-fn texts_and_places() {
+fn texts_and_positions() {
     let html = "<a href=1>one\n <b>two</b>\t</a> no\r\n\u{e9}\
         <a href=2><img src=3 alt='a picture'> &amp; more<a\nhref=4>";
     let page = page(html);
@@ -393,7 +393,7 @@ fn names_for_fragments() {
 }
 
 #[test]
-fn limits_are_kept_and_said() {
+fn limits_are_enforced_and_reported() {
     let limits = Limits {
         links: 2,
         ..Limits::default()

@@ -10,7 +10,7 @@ use proptest::prelude::*;
 use url::Url;
 
 /// Pieces from which documents of all kinds are put together, whole or broken.
-const PIECES: &[&str] = &[
+const FRAGMENTS: &[&str] = &[
     "<a href=x>",
     "<a href='",
     "\"",
@@ -113,12 +113,12 @@ fn document() -> Url {
 }
 
 fn text() -> impl Strategy<Value = String> {
-    let piece = prop_oneof![
-        4 => prop::sample::select(PIECES).prop_map(str::to_owned),
+    let fragment = prop_oneof![
+        4 => prop::sample::select(FRAGMENTS).prop_map(str::to_owned),
         1 => any::<char>().prop_map(String::from),
         1 => "[a-z/=]{1,12}",
     ];
-    prop::collection::vec(piece, 0..60).prop_map(|pieces| pieces.concat())
+    prop::collection::vec(fragment, 0..60).prop_map(|fragments| fragments.concat())
 }
 
 fn bytes() -> impl Strategy<Value = Vec<u8>> {
@@ -209,7 +209,7 @@ proptest! {
     }
 
     #[test]
-    fn a_tag_stands_where_its_link_says(before in text(), after in text()) {
+    fn a_tag_is_at_the_position_that_its_link_reports(before in text(), after in text()) {
         let html = format!("{before}-->\"'></textarea></title></style></script></svg><img src=mark-here>{after}");
         let page = parse(&html, &document(), &Options::default());
         for link in page.links.iter().filter(|link| link.raw == "mark-here") {

@@ -120,7 +120,7 @@ fn urls_that_do_not_belong_are_counted() {
 }
 
 #[test]
-fn dates_are_read_as_people_write_them() {
+fn dates_are_read_as_users_write_them() {
     for (text, date) in [
         ("2026-3-1", Some("2026-03-01")),
         ("1.3.2026 9:05", Some("2026-03-01T09:05:00Z")),
@@ -141,7 +141,7 @@ fn dates_are_read_as_people_write_them() {
 }
 
 #[test]
-fn lists_are_read_as_people_save_them() {
+fn lists_are_read_as_users_save_them() {
     let wide: Vec<u8> = "\u{feff}/a\r\n/b"
         .encode_utf16()
         .flat_map(u16::to_le_bytes)
@@ -212,7 +212,7 @@ fn a_record_is_read_as_it_was_written() {
 }
 
 #[test]
-fn damaged_input_ends_without_a_panic_and_a_changed_block_is_noticed() {
+fn corrupt_input_ends_without_a_panic_and_a_changed_block_is_noticed() {
     let sitemap = write([Listing {
         images: vec!["/é".into()],
         ..page("/a")
@@ -226,12 +226,12 @@ fn damaged_input_ends_without_a_panic_and_a_changed_block_is_noticed() {
         record().to_gzip(),
         "url;lastmod\n/é;1.3.2026 9:05+01\n".into(),
     ];
-    let damage = prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..4);
-    seeded((0..samples.len(), damage), |(sample, damage)| {
+    let corruption = prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..4);
+    seeded((0..samples.len(), corruption), |(sample, corruption)| {
         let mut bytes = samples[sample].clone();
-        damage
+        corruption
             .into_iter()
-            .for_each(|(place, byte)| *place.get_mut(&mut bytes) = byte);
+            .for_each(|(index, byte)| *index.get_mut(&mut bytes) = byte);
         check(&bytes);
         write(listed(&bytes).unwrap_or_default());
         for read in Reader::new(&bytes[..]).expect("memory").flatten() {

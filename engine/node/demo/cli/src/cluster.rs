@@ -1,7 +1,7 @@
 //! Runs nodes as child processes on loopback, for `engine demo`.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
-use holdfast_cli::os::{child::Child, environment, scratch_folder, variables};
+use holdfast_cli::os::{child::Child, environment, scratch_dir, variables};
 use holdfast_demo::price_list;
 use std::{
     fs::{self, File},
@@ -21,7 +21,7 @@ pub const SHARED_FILE: &str = "price list.csv";
 pub struct LocalCluster {
     /// Declared first, so that the nodes are dropped before their directory.
     nodes: [Option<Child>; NODES],
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
     first_port: u16,
 }
 
@@ -37,11 +37,11 @@ impl LocalCluster {
         }
         let mut cluster = LocalCluster {
             nodes: Default::default(),
-            folder: scratch_folder()?,
+            directory: scratch_dir()?,
             first_port,
         };
-        fs::create_dir(cluster.shared_folder())?;
-        fs::write(cluster.shared_folder().join(SHARED_FILE), price_list())?;
+        fs::create_dir(cluster.shared_directory())?;
+        fs::write(cluster.shared_directory().join(SHARED_FILE), price_list())?;
         (1..=NODES).try_for_each(|node| cluster.start_node(node))?;
         Ok(cluster)
     }
@@ -56,12 +56,12 @@ impl LocalCluster {
     }
 
     /// Returns the directory with the data and logs of all nodes.
-    pub fn folder(&self) -> &Path {
-        self.folder.path()
+    pub fn directory(&self) -> &Path {
+        self.directory.path()
     }
 
-    fn shared_folder(&self) -> PathBuf {
-        self.folder().join("shared")
+    fn shared_directory(&self) -> PathBuf {
+        self.directory().join("shared")
     }
 
     /// Returns the settings of a DHT and a Gnutella network that consist of these nodes only. They need no further TCP ports
@@ -85,7 +85,7 @@ impl LocalCluster {
     }
 
     fn log(&self, node: usize) -> PathBuf {
-        self.folder().join(format!("node-{node}.log"))
+        self.directory().join(format!("node-{node}.log"))
     }
 
     /// Returns a node's process ID, unless it was killed.
@@ -96,7 +96,7 @@ impl LocalCluster {
     pub fn start_node(&mut self, node: usize) -> io::Result<()> {
         let mut command = Command::new(std::env::current_exe()?);
         command.args(["serve", "--id", &node.to_string(), "--data"]);
-        command.arg(self.folder().join(format!("node-{node}")));
+        command.arg(self.directory().join(format!("node-{node}")));
         command.args(["--listen", &self.address(node).to_string()]);
         command.args(["--peer-listen", &self.peer_address(node).to_string()]);
         for peer in 1..=NODES {
@@ -106,7 +106,7 @@ impl LocalCluster {
         for setting in self.peer_to_peer_settings(node) {
             command.args(["--set", &setting]);
         }
-        command.current_dir(self.folder());
+        command.current_dir(self.directory());
         // Settings meant for the user's own nodes, such as an outbox or a mail server, must not affect the demo nodes.
         let names = variables().into_iter().map(|(name, _)| name);
         for name in names.filter(|name| name.starts_with("HOLDFAST_")) {

@@ -24,7 +24,7 @@ use std::{
 /// Timeout for one step of the demo.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// Interval between checks that the nodes are still running.
-const LOOK: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Delay before restarting a node that exits after the scripted steps.
 const RESTART: Duration = Duration::from_secs(20);
 
@@ -95,16 +95,18 @@ impl Demo {
             shop.connect_peers().await
         };
         match first(Box::pin(script), casualty(host, &cluster)).await {
-            First::One(told) => told.map_err(|fault| Failure::Incomplete(fault.to_string()))?,
+            First::One(outcome) => {
+                outcome.map_err(|fault| Failure::Incomplete(fault.to_string()))?
+            }
             First::Other(Casualty {
                 node,
                 code,
                 last_words,
             }) => {
-                let told = format!(
+                let outcome = format!(
                     "node {node} exited with code {code}. The last line of its log: {last_words}"
                 );
-                return Err(Failure::Incomplete(told));
+                return Err(Failure::Incomplete(outcome));
             }
         }
         if self.once {
@@ -140,7 +142,7 @@ impl Demo {
         let endpoints = Vec::from_iter((1..=NODES).map(|node| cluster.address(node).to_string()));
         let processes = (1..=NODES).filter_map(|node| cluster.process(node));
         let processes = Vec::from_iter(processes.map(|id| id.to_string())).join(", ");
-        let (endpoints, folder) = (endpoints.join(","), cluster.folder().display());
+        let (endpoints, directory) = (endpoints.join(","), cluster.directory().display());
         writeln!(
             io::stdout(),
             "
@@ -156,7 +158,7 @@ The console is at {console}. In another terminal, try:
   engine documents get shop/notes
   engine cluster status
 
-The nodes are the processes {processes}, with data and logs in {folder}.
+The nodes are the processes {processes}, with data and logs in {directory}.
 If you kill a node, it restarts after a short delay.
 Ctrl-C stops the nodes and removes that directory."
         )
@@ -166,9 +168,9 @@ Ctrl-C stops the nodes and removes that directory."
 /// Waits until a node exits unexpectedly.
 async fn casualty(host: &Host, cluster: &RefCell<LocalCluster>) -> Casualty {
     loop {
-        host.sleep(LOOK).await;
-        if let Some(told) = cluster.borrow_mut().casualty() {
-            return told;
+        host.sleep(POLL_INTERVAL).await;
+        if let Some(exited) = cluster.borrow_mut().casualty() {
+            return exited;
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use super::read_file;
 use holdfast_api::parse_rfc3339;
-use holdfast_cli::os::files::{Draft, create_folder};
+use holdfast_cli::os::files::{Draft, create_directory};
 use holdfast_host::Host;
 use holdfast_http::tls::{self_signed, valid_until};
 use holdfast_node::{
@@ -60,7 +60,7 @@ fn is_current(host: &Host, cert: &Path) -> bool {
 
 fn write(path: &Path, text: &str) -> Result<(), String> {
     let attempt = || -> io::Result<()> {
-        path.parent().map_or(Ok(()), create_folder)?;
+        path.parent().map_or(Ok(()), create_directory)?;
         let mut draft = Draft::begin(path)?;
         draft.write(text.as_bytes())?;
         draft.finish()

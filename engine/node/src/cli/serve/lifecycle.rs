@@ -168,8 +168,8 @@ pub async fn live(host: Host, launch: impl Launch) -> ExitCode {
             launch.announce(&node, &written).await;
             std::future::pending().await
         };
-        let beside = Box::pin(first(announced, reloads));
-        match first(until_failure(&node, beside), stop.as_mut()).await {
+        let background = Box::pin(first(announced, reloads));
+        match first(until_failure(&node, background), stop.as_mut()).await {
             First::One(failure) if node.starts_again() => {
                 tracing::warn!(%failure, "restarting the node");
                 // Keep a system-assigned port, because clients already use it.
@@ -205,10 +205,10 @@ pub async fn live(host: Host, launch: impl Launch) -> ExitCode {
 /// Runs a node's maintenance until the node fails. Returns the reason.
 async fn until_failure(
     node: &Node,
-    beside: impl Future<Output = First<Infallible, Infallible>>,
+    background: impl Future<Output = First<Infallible, Infallible>>,
 ) -> String {
-    let failed = first(node.failed(), node.folder_lost());
-    match first(failed, first(node.tend(), beside)).await {
+    let failed = first(node.failed(), node.data_dir_lost());
+    match first(failed, first(node.tend(), background)).await {
         First::One(First::One(failure) | First::Other(failure)) => failure,
     }
 }

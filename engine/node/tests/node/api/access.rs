@@ -25,7 +25,10 @@ fn start(scopes: &[&[&str]], cache_ttl: Duration) -> TestNode {
         let entry = |(seed, scopes): (u64, &&[&str])| AuthKey {
             id: key(seed).id(),
             hash: key(seed).hash(),
-            scopes: scopes.iter().map(|one| one.parse().expect("ok")).collect(),
+            scopes: scopes
+                .iter()
+                .map(|scope| scope.parse().expect("ok"))
+                .collect(),
             expires: None,
             name: String::new(),
         };
@@ -35,7 +38,7 @@ fn start(scopes: &[&[&str]], cache_ttl: Duration) -> TestNode {
 
 const LONG: Duration = Duration::from_secs(600);
 
-fn ask(node: &TestNode, secret: &str, method: &str, target: &str, body: &str) -> Response {
+fn send(node: &TestNode, secret: &str, method: &str, target: &str, body: &str) -> Response {
     let bearer = format!("Authorization: Bearer {secret}");
     let headers = [&bearer[..], "Content-Type: application/json"];
     node.request(method, target, &headers, body.as_bytes())
@@ -43,13 +46,13 @@ fn ask(node: &TestNode, secret: &str, method: &str, target: &str, body: &str) ->
 
 #[track_caller]
 fn create(node: &TestNode, secret: &str, request: Value) -> Value {
-    let answer = ask(node, secret, "POST", "/v1/keys", &request.to_string());
-    assert_eq!(answer.status, 201, "{answer:?}");
-    assert_eq!(answer.headers["cache-control"], "no-store");
-    let made = answer.json();
-    let location = format!("/v1/keys/{}", made["id"].as_str().expect("an id"));
-    assert_eq!(answer.headers["location"], location);
-    made
+    let response = send(node, secret, "POST", "/v1/keys", &request.to_string());
+    assert_eq!(response.status, 201, "{response:?}");
+    assert_eq!(response.headers["cache-control"], "no-store");
+    let created = response.json();
+    let location = format!("/v1/keys/{}", created["id"].as_str().expect("an id"));
+    assert_eq!(response.headers["location"], location);
+    created
 }
 
 fn text(value: &Value) -> &str {
@@ -61,45 +64,48 @@ fn a_key_is_made_used_and_revoked() {
     // A time that no test waits for: this node forgets what it has remembered of a key that it revokes.
     let mut node = start(&[&["*"]], LONG);
     let root = key(0).reveal().to_owned();
-    let made = create(
+    let created = create(
         &node,
         &root,
         json!({"scopes": ["kv:*"], "name": "ci", "expires_at": "2250-01-01T00:00:00Z"}),
     );
-    let (secret, id) = (text(&made["key"]).to_owned(), text(&made["id"]).to_owned());
+    let (secret, id) = (
+        text(&created["key"]).to_owned(),
+        text(&created["id"]).to_owned(),
+    );
     assert_eq!(secret[3..15], id);
-    assert_eq!(made["created_by"], key(0).id().to_string());
+    assert_eq!(created["created_by"], key(0).id().to_string());
     let may = |node: &TestNode| {
-        ask(node, &secret, "GET", "/v1/kv/range?prefix=", "").expect_json();
-        ask(node, &secret, "GET", "/v1/status", "").expect_problem(403, "insufficient-scope");
+        send(node, &secret, "GET", "/v1/kv/range?prefix=", "").expect_json();
+        send(node, &secret, "GET", "/v1/status", "").expect_problem(403, "insufficient-scope");
     };
     may(&node);
     node.restart();
     may(&node);
 
-    let told = ask(&node, &root, "GET", &format!("/v1/keys/{id}"), "").expect_json();
-    let mut expected = made.clone();
+    let fetched = send(&node, &root, "GET", &format!("/v1/keys/{id}"), "").expect_json();
+    let mut expected = created.clone();
     expected.as_object_mut().expect("an object").remove("key");
-    assert_eq!(told, expected);
-    let revoked = ask(&node, &root, "DELETE", &format!("/v1/keys/{id}"), "");
+    assert_eq!(fetched, expected);
+    let revoked = send(&node, &root, "DELETE", &format!("/v1/keys/{id}"), "");
     assert_eq!((revoked.status, revoked.body.len()), (204, 0));
-    let refused = ask(&node, &secret, "GET", "/v1/kv/range?prefix=", "");
-    let problem = refused.expect_problem(401, "unauthenticated");
+    let rejected = send(&node, &secret, "GET", "/v1/kv/range?prefix=", "");
+    let problem = rejected.expect_problem(401, "unauthenticated");
     assert!(text(&problem["detail"]).contains("revoked"), "{problem}");
     // Once more is no mistake, and does not change when it was.
-    let told = ask(&node, &root, "GET", &format!("/v1/keys/{id}"), "").expect_json();
-    assert!(told["revoked_at"].is_string());
-    let again = ask(&node, &root, "DELETE", &format!("/v1/keys/{id}"), "");
+    let fetched = send(&node, &root, "GET", &format!("/v1/keys/{id}"), "").expect_json();
+    assert!(fetched["revoked_at"].is_string());
+    let again = send(&node, &root, "DELETE", &format!("/v1/keys/{id}"), "");
     assert_eq!(again.status, 204);
-    let same = ask(&node, &root, "GET", &format!("/v1/keys/{id}"), "").expect_json();
-    assert_eq!(told, same);
+    let same = send(&node, &root, "GET", &format!("/v1/keys/{id}"), "").expect_json();
+    assert_eq!(fetched, same);
 
-    let audit = ask(&node, &root, "GET", "/v1/audit", "").expect_json();
+    let audit = send(&node, &root, "GET", "/v1/audit", "").expect_json();
     let changes = audit["entries"].as_array().expect("entries").iter();
     let changes: Vec<&str> = changes.map(|entry| text(&entry["operation"])).collect();
     assert_eq!(changes, ["keysRevoke", "keysRevoke", "keysCreate"]);
-    let whole = audit.to_string();
-    assert!(whole.contains(&id) && !whole.contains(&secret[16..]));
+    let serialized = audit.to_string();
+    assert!(serialized.contains(&id) && !serialized.contains(&secret[16..]));
 }
 
 #[test]
@@ -107,9 +113,9 @@ fn a_key_grants_no_more_than_its_creator_may() {
     let node = start(&[&["keys:write", "kv:read"], &["keys:*", "*:read"]], LONG);
     let of = |seed: u64, scopes: &[&str]| {
         let body = json!({"scopes": scopes}).to_string();
-        ask(&node, key(seed).reveal(), "POST", "/v1/keys", &body)
+        send(&node, key(seed).reveal(), "POST", "/v1/keys", &body)
     };
-    for (seed, scopes, refused) in [
+    for (seed, scopes, rejection) in [
         (0, &["kv:read"][..], None),
         (0, &["kv:read", "keys:write"], None),
         (0, &["kv:read", "kv:write"], Some("kv:write")),
@@ -120,23 +126,23 @@ fn a_key_grants_no_more_than_its_creator_may() {
         (1, &["*:read", "keys:*", "status:read"], None),
         (1, &["kv:*"], Some("kv:*")),
     ] {
-        let answer = of(seed, scopes);
-        match refused {
-            None => assert_eq!(answer.status, 201, "{scopes:?}"),
+        let response = of(seed, scopes);
+        match rejection {
+            None => assert_eq!(response.status, 201, "{scopes:?}"),
             Some(scope) => {
-                let problem = answer.expect_problem(403, "insufficient-scope");
+                let problem = response.expect_problem(403, "insufficient-scope");
                 assert_eq!(problem["scope"], scope);
-                let challenge = &answer.headers["www-authenticate"];
+                let challenge = &response.headers["www-authenticate"];
                 assert!(challenge.contains(&format!("scope=\"{scope}\"")));
             }
         }
     }
     // What was made so passes on no more, either.
-    let made = of(0, &["keys:write", "kv:read"]).json();
+    let created = of(0, &["keys:write", "kv:read"]).json();
     let body = json!({"scopes": ["links:read"]}).to_string();
-    ask(&node, text(&made["key"]), "POST", "/v1/keys", &body)
+    send(&node, text(&created["key"]), "POST", "/v1/keys", &body)
         .expect_problem(403, "insufficient-scope");
-    let reads = ask(&node, key(0).reveal(), "GET", "/v1/keys", "");
+    let reads = send(&node, key(0).reveal(), "GET", "/v1/keys", "");
     assert_eq!(
         reads.expect_problem(403, "insufficient-scope")["scope"],
         "keys:read"
@@ -147,9 +153,9 @@ fn a_key_grants_no_more_than_its_creator_may() {
 fn a_prefix_limits_every_operation() {
     let node = start(&[&["*"]], LONG);
     let scopes = json!(["keys:write", "kv:*:App/", "kv:read:all/"]);
-    let made = create(&node, key(0).reveal(), json!({"scopes": scopes}));
-    assert_eq!(made["scopes"], scopes);
-    let own = text(&made["key"]);
+    let created = create(&node, key(0).reveal(), json!({"scopes": scopes}));
+    assert_eq!(created["scopes"], scopes);
+    let own = text(&created["key"]);
     let put = |key: &str| format!(r#"{{"put": {{"key": "{key}", "value": ""}}}}"#);
     let compares =
         |key: &str| format!(r#"{{"compare": [{{"key": "{key}", "op": "=", "version": 0}}]}}"#);
@@ -185,16 +191,16 @@ fn a_prefix_limits_every_operation() {
         ("POST", "keys", r#"{"scopes": ["kv:read"]}"#, 403),
         ("POST", "keys", r#"{"scopes": ["kv:write:App/own/"]}"#, 201),
     ] {
-        let answer = ask(&node, own, method, &format!("/v1/{target}"), body);
+        let response = send(&node, own, method, &format!("/v1/{target}"), body);
         assert_eq!(
-            answer.status, expected,
-            "{method} {target} {body}: {answer:?}"
+            response.status, expected,
+            "{method} {target} {body}: {response:?}"
         );
     }
 }
 
 #[test]
-fn a_repeated_request_makes_one_key_and_tells_it_once() {
+fn a_repeated_request_creates_one_key_and_reveals_it_once() {
     let node = start(&[&["*"], &["*"]], LONG);
     let post = |seed: u64, body: Value| {
         let bearer = format!("Authorization: Bearer {}", key(seed).reveal());
@@ -208,23 +214,30 @@ fn a_repeated_request_makes_one_key_and_tells_it_once() {
     };
     let body = json!({"scopes": ["kv:read"]});
     let first = post(0, body.clone());
-    let made = first.json();
-    assert!(made["key"].is_string() && made["note"].is_null());
+    let created = first.json();
+    assert!(created["key"].is_string() && created["note"].is_null());
     assert!(!first.headers.contains_key("idempotent-replayed"));
     let second = post(0, body.clone());
     assert_eq!(
         (second.status, &second.headers["idempotent-replayed"][..]),
         (201, "true")
     );
-    let told = second.json();
-    assert!(told["key"].is_null() && text(&told["note"]).contains("revoke it"));
-    assert_eq!(told["id"], made["id"]);
+    let replayed = second.json();
+    assert!(replayed["key"].is_null() && text(&replayed["note"]).contains("revoke it"));
+    assert_eq!(replayed["id"], created["id"]);
     // The first is the one that works, and there is no other.
-    ask(&node, text(&made["key"]), "GET", "/v1/kv/range?prefix=", "").expect_json();
+    send(
+        &node,
+        text(&created["key"]),
+        "GET",
+        "/v1/kv/range?prefix=",
+        "",
+    )
+    .expect_json();
     post(0, json!({"scopes": ["kv:write"]})).expect_problem(422, "idempotency-key-reused");
     // Another client's name for another request.
-    assert_ne!(post(1, body).json()["id"], made["id"]);
-    let all = ask(&node, key(0).reveal(), "GET", "/v1/keys", "").expect_json();
+    assert_ne!(post(1, body).json()["id"], created["id"]);
+    let all = send(&node, key(0).reveal(), "GET", "/v1/keys", "").expect_json();
     assert_eq!(all["keys"].as_array().map(Vec::len), Some(2));
 }
 
@@ -232,7 +245,7 @@ fn a_repeated_request_makes_one_key_and_tells_it_once() {
 fn keys_are_listed_page_by_page_without_what_is_secret() {
     let node = start(&[&["*"]], LONG);
     let root = key(0).reveal().to_owned();
-    let made: Vec<Value> = (0..3)
+    let created: Vec<Value> = (0..3)
         .map(|at| {
             create(
                 &node,
@@ -241,11 +254,11 @@ fn keys_are_listed_page_by_page_without_what_is_secret() {
             )
         })
         .collect();
-    let page = ask(&node, &root, "GET", "/v1/keys?limit=2", "");
+    let page = send(&node, &root, "GET", "/v1/keys?limit=2", "");
     let first = page.expect_json();
     let next = text(&first["next"]);
     assert!(page.headers["link"].contains(next));
-    let second = ask(
+    let second = send(
         &node,
         &root,
         "GET",
@@ -258,21 +271,26 @@ fn keys_are_listed_page_by_page_without_what_is_secret() {
         keys.map(|key| text(&key["id"]).to_owned()).collect()
     };
     let listed = [ids(&first), ids(&second)].concat();
-    let expected: Vec<&str> = made.iter().rev().map(|made| text(&made["id"])).collect();
+    let expected: Vec<&str> = created
+        .iter()
+        .rev()
+        .map(|created| text(&created["id"]))
+        .collect();
     assert_eq!(listed, expected);
     assert!(second["next"].is_null());
-    let whole = format!("{first}{second}");
-    assert!(!whole.contains("sha256"), "{whole}");
+    let serialized = format!("{first}{second}");
+    assert!(!serialized.contains("sha256"), "{serialized}");
     assert!(
-        made.iter()
-            .all(|made| !whole.contains(&text(&made["key"])[16..]))
+        created
+            .iter()
+            .all(|created| !serialized.contains(&text(&created["key"])[16..]))
     );
-    ask(&node, &root, "GET", &format!("/v1/audit?cursor={next}"), "")
+    send(&node, &root, "GET", &format!("/v1/audit?cursor={next}"), "")
         .expect_problem(400, "invalid-cursor");
 }
 
 #[test]
-fn what_cannot_be_is_refused() {
+fn what_cannot_be_is_rejected() {
     let node = start(&[&["*"]], LONG);
     let root = key(0).reveal().to_owned();
     for (body, field) in [
@@ -294,17 +312,17 @@ fn what_cannot_be_is_refused() {
         (json!({"scopes": ["*"], "hash": "x"}), None),
         (json!({}), None),
     ] {
-        let answer = ask(&node, &root, "POST", "/v1/keys", &body.to_string());
-        let problem = answer.expect_problem(400, "bad-request");
+        let response = send(&node, &root, "POST", "/v1/keys", &body.to_string());
+        let problem = response.expect_problem(400, "bad-request");
         assert_eq!(problem.get("field").map(text), field, "{body}");
     }
     for method in ["GET", "DELETE"] {
         let known = format!("/v1/keys/{}", key(0).id());
-        let answer = ask(&node, &root, method, &known, "");
-        answer.expect_problem(404, "not-found");
-        ask(&node, &root, method, "/v1/keys/short", "").expect_problem(400, "bad-request");
+        let response = send(&node, &root, method, &known, "");
+        response.expect_problem(404, "not-found");
+        send(&node, &root, method, "/v1/keys/short", "").expect_problem(400, "bad-request");
     }
-    let none = ask(&node, &root, "GET", "/v1/keys", "").expect_json();
+    let none = send(&node, &root, "GET", "/v1/keys", "").expect_json();
     assert_eq!(none, json!({"keys": []}));
 }
 
@@ -313,16 +331,22 @@ fn a_key_ends_when_its_time_has_come() {
     let node = start(&[&["*"]], LONG);
     let now = node.host().unix_time().as_nanos();
     let soon = holdfast_links::time::format(now + 3_000_000_000);
-    let made = create(
+    let created = create(
         &node,
         key(0).reveal(),
         json!({"scopes": ["kv:read"], "expires_at": soon}),
     );
     let mut was_taken = false;
     wait_for("the key's end", || {
-        let answer = ask(&node, text(&made["key"]), "GET", "/v1/kv/range?prefix=", "");
-        was_taken |= answer.status == 200;
-        answer.status == 401
+        let response = send(
+            &node,
+            text(&created["key"]),
+            "GET",
+            "/v1/kv/range?prefix=",
+            "",
+        );
+        was_taken |= response.status == 200;
+        response.status == 401
     });
     // Not before its time; on a machine that stood still in between nothing was seen of it.
     assert!(was_taken || node.host().unix_time().as_nanos() > now + 3_000_000_000);
@@ -340,15 +364,15 @@ fn the_client_makes_and_revokes_keys() {
             name: "a name".to_owned(),
             expires_at: None,
         };
-        let made = client.create_key(&request).await.expect("made");
-        let made_key: ApiKey = made.key.expect("told").parse().expect("a key");
+        let created = client.create_key(&request).await.expect("made");
+        let made_key: ApiKey = created.key.expect("told").parse().expect("a key");
         let id = made_key.id();
-        assert_eq!(client.key(id).await.expect("there"), made.info);
+        assert_eq!(client.key(id).await.expect("there"), created.info);
         let page = client.keys(None).await.expect("a page");
-        assert_eq!((page.keys, page.next), (vec![made.info], None));
+        assert_eq!((page.keys, page.next), (vec![created.info], None));
         client.revoke_key(id).await.expect("revoked");
-        let told = client.key(id).await.expect("there");
-        assert!(told.revoked_at.is_some());
+        let fetched = client.key(id).await.expect("there");
+        assert!(fetched.revoked_at.is_some());
         let unknown = client.revoke_key(key(9).id()).await.expect_err("unknown");
         assert_eq!(unknown.problem_kind(), Some(ProblemKind::NotFound));
     });
@@ -356,11 +380,11 @@ fn the_client_makes_and_revokes_keys() {
 
 /// Whoever may do everything may do this: keys can be made before anybody is asked for one.
 #[test]
-fn keys_can_be_made_where_nobody_is_asked_for_one() {
+fn keys_can_be_created_where_none_is_required() {
     let node = TestNode::start();
-    let answer = node.post("/v1/keys", r#"{"scopes": ["*"]}"#);
+    let response = node.post("/v1/keys", r#"{"scopes": ["*"]}"#);
     assert_eq!(
-        (answer.status, answer.json()["created_by"].as_str()),
+        (response.status, response.json()["created_by"].as_str()),
         (201, Some("anonymous"))
     );
 }

@@ -54,11 +54,11 @@ pub fn bearer(key: &ApiKey) -> String {
 }
 
 #[track_caller]
-fn expect_401(answer: &Response, word: &str) {
-    let problem = answer.expect_problem(401, "unauthenticated");
+fn expect_401(response: &Response, word: &str) {
+    let problem = response.expect_problem(401, "unauthenticated");
     let detail = problem["detail"].as_str().expect("text");
     assert!(detail.contains(word), "{detail}");
-    assert!(answer.headers["www-authenticate"].starts_with("Bearer realm=\"holdfast\""));
+    assert!(response.headers["www-authenticate"].starts_with("Bearer realm=\"holdfast\""));
 }
 
 #[test]
@@ -100,10 +100,10 @@ fn who_has_no_key_may_only_see_that_the_node_lives() {
         ("POST", "/v1/cluster/transfer"),
         ("GET", "/metrics"),
     ] {
-        let answer = node.request(method, target, &[], b"v");
-        assert_eq!(answer.status, 401, "{method} {target}");
+        let response = node.request(method, target, &[], b"v");
+        assert_eq!(response.status, 401, "{method} {target}");
         assert_eq!(
-            answer.headers["www-authenticate"],
+            response.headers["www-authenticate"],
             "Bearer realm=\"holdfast\""
         );
     }
@@ -145,7 +145,7 @@ fn a_key_is_taken_from_either_header() {
 }
 
 #[test]
-fn a_key_that_is_none_is_refused() {
+fn a_key_that_is_none_is_rejected() {
     let node = TestNode::start_with(|config| {
         let mut late = entry(&key(1), &["*"]);
         late.expires = Some(holdfast_host::UnixTime::from_nanos(1));
@@ -176,11 +176,11 @@ fn a_key_that_is_none_is_refused() {
         (format!("X-Api-Key: {forged}"), "unknown API key"),
         (format!("X-Api-Key: {late}"), "expired"),
     ] {
-        let answer = node.request("PUT", "/v1/kv/keys/a", &[&header], b"v");
-        expect_401(&answer, word);
-        assert!(answer.headers["www-authenticate"].ends_with("error=\"invalid_token\""));
-        let told = String::from_utf8_lossy(&answer.body).into_owned();
-        assert!(!told.contains(&good[16..30]), "{told}");
+        let response = node.request("PUT", "/v1/kv/keys/a", &[&header], b"v");
+        expect_401(&response, word);
+        assert!(response.headers["www-authenticate"].ends_with("error=\"invalid_token\""));
+        let body = String::from_utf8_lossy(&response.body).into_owned();
+        assert!(!body.contains(&good[16..30]), "{body}");
     }
     // Unleash's client libraries send it bare.
     for header in [bearer(&key(0)), format!("Authorization: {good}")] {
@@ -197,16 +197,16 @@ fn a_key_opens_what_it_was_granted_and_nothing_else() {
         &["*:read"],
         &["admin", "links:write"],
     ]);
-    let ask = |seed: u64, method: &str, target: &str, body: &str| {
+    let send = |seed: u64, method: &str, target: &str, body: &str| {
         let headers = [&bearer(&key(seed))[..], "Content-Type: application/json"];
-        let answer = node.request(method, target, &headers, body.as_bytes());
-        if answer.status != 403 {
+        let response = node.request(method, target, &headers, body.as_bytes());
+        if response.status != 403 {
             return None;
         }
-        let problem = answer.expect_problem(403, "insufficient-scope");
+        let problem = response.expect_problem(403, "insufficient-scope");
         let scope = problem["scope"].as_str().expect("a scope").to_owned();
         let challenge = format!("error=\"insufficient_scope\", scope=\"{scope}\"");
-        assert!(answer.headers["www-authenticate"].ends_with(&challenge));
+        assert!(response.headers["www-authenticate"].ends_with(&challenge));
         Some(scope)
     };
     let operations = [
@@ -268,20 +268,20 @@ fn a_key_opens_what_it_was_granted_and_nothing_else() {
         ),
     ];
     for (method, target, body, scope, may) in operations {
-        assert_eq!(ask(0, method, target, body), None, "{method} {target}");
+        assert_eq!(send(0, method, target, body), None, "{method} {target}");
         for (seed, may) in (1..).zip(may) {
-            let refused = ask(seed, method, target, body);
+            let rejection = send(seed, method, target, body);
             let expected = (!may).then(|| scope.to_owned());
-            assert_eq!(refused, expected, "{seed} {method} {target}");
+            assert_eq!(rejection, expected, "{seed} {method} {target}");
         }
     }
 }
 
 /// A key that may only write learns nothing about stored values.
 #[test]
-fn answers_that_tell_what_is_stored_ask_for_the_right_to_read() {
+fn responses_that_reveal_stored_data_require_the_right_to_read() {
     let node = start(&[&["kv:write"], &["kv:read", "kv:write"]]);
-    let ask = |seed: u64, (method, target, body): (&str, &str, &str)| {
+    let send = |seed: u64, (method, target, body): (&str, &str, &str)| {
         let headers = [&bearer(&key(seed))[..], "Content-Type: application/json"];
         node.request(method, target, &headers, body.as_bytes())
     };
@@ -299,9 +299,9 @@ fn answers_that_tell_what_is_stored_ask_for_the_right_to_read() {
             r#"{"compare": [{"key": "a", "op": ">", "version": 0}]}"#,
         ),
     ] {
-        assert_eq!(ask(1, quiet).status, 200, "{quiet:?}");
+        assert_eq!(send(1, quiet).status, 200, "{quiet:?}");
     }
-    for telling in [
+    for revealing in [
         ("PUT", "/v1/kv/keys/a?prev_kv", "1"),
         ("DELETE", "/v1/kv/range?prefix=&prev_kv", ""),
         ("DELETE", "/v1/kv/keys/a?prev_kv=true", ""),
@@ -322,9 +322,9 @@ fn answers_that_tell_what_is_stored_ask_for_the_right_to_read() {
             r#"{"compare": [{"key": "a", "op": "=", "value": "eA=="}]}"#,
         ),
     ] {
-        let problem = ask(1, telling).expect_problem(403, "insufficient-scope");
-        assert_eq!(problem["scope"], "kv:read", "{telling:?}");
-        assert_eq!(ask(2, telling).status, 200, "{telling:?}");
+        let problem = send(1, revealing).expect_problem(403, "insufficient-scope");
+        assert_eq!(problem["scope"], "kv:read", "{revealing:?}");
+        assert_eq!(send(2, revealing).status, 200, "{revealing:?}");
     }
 }
 
@@ -354,9 +354,9 @@ fn the_client_shows_its_key() {
 
 /// Keeps records as text.
 #[derive(Default)]
-struct Kept(Mutex<Vec<String>>);
+struct Recorder(Mutex<Vec<String>>);
 
-impl Audit for Kept {
+impl Audit for Recorder {
     fn record(&self, record: &Record<'_>) {
         assert!(record.time.as_nanos() > 1_600_000_000_000_000_000);
         assert!(record.remote.ip().is_loopback());
@@ -374,9 +374,9 @@ impl Audit for Kept {
 
 #[test]
 fn every_change_is_audited_whatever_comes_of_it() {
-    let kept = Arc::new(Kept::default());
+    let recorder = Arc::new(Recorder::default());
     let hooks = TestHooks {
-        audit: Some(kept.clone()),
+        audit: Some(recorder.clone()),
         ..TestHooks::default()
     };
     let node = TestNode::start_with_hooks(hooks, |config| {
@@ -386,20 +386,20 @@ fn every_change_is_audited_whatever_comes_of_it() {
         );
         config.limits.value_bytes = 10;
     });
-    let ask = |name: &str, seed: Option<u64>, method: &str, target: &str, body: &[u8]| {
+    let send = |name: &str, seed: Option<u64>, method: &str, target: &str, body: &[u8]| {
         let mut headers = vec![format!("X-Request-Id: {name}")];
         headers.extend(seed.map(|seed| bearer(&key(seed))));
         let headers: Vec<&str> = headers.iter().map(String::as_str).collect();
-        let answer = node.request(method, target, &headers, body);
-        assert_eq!(answer.headers["x-request-id"], name);
+        let response = node.request(method, target, &headers, body);
+        assert_eq!(response.headers["x-request-id"], name);
     };
-    ask("1", Some(0), "PUT", "/v1/kv/keys/a%20b", b"v");
-    ask("2", Some(1), "PUT", "/v1/kv/keys/a", b"v");
-    ask("3", None, "DELETE", "/v1/kv/range?prefix=", b"");
-    ask("4", Some(9), "POST", "/v1/kv/txn", b"{}");
-    ask("5", Some(0), "PUT", "/v1/kv/keys/a", b"more than ten");
-    ask("6", Some(0), "GET", "/v1/kv/keys/a", b"");
-    ask("7", Some(0), "POST", "/v1/cluster/transfer", b"{}");
+    send("1", Some(0), "PUT", "/v1/kv/keys/a%20b", b"v");
+    send("2", Some(1), "PUT", "/v1/kv/keys/a", b"v");
+    send("3", None, "DELETE", "/v1/kv/range?prefix=", b"");
+    send("4", Some(9), "POST", "/v1/kv/txn", b"{}");
+    send("5", Some(0), "PUT", "/v1/kv/keys/a", b"more than ten");
+    send("6", Some(0), "GET", "/v1/kv/keys/a", b"");
+    send("7", Some(0), "POST", "/v1/cluster/transfer", b"{}");
     // A client that goes away while its value is still expected.
     let mut stream = node.connect();
     let header = bearer(&key(0));
@@ -419,9 +419,9 @@ fn every_change_is_audited_whatever_comes_of_it() {
         format!("7 {all} transferLeadership /v1/cluster/transfer 415"),
     ];
     wait_for("the last record", || {
-        kept.0.lock().expect("unpoisoned").len() > 6
+        recorder.0.lock().expect("unpoisoned").len() > 6
     });
-    let records = kept.0.lock().expect("unpoisoned");
+    let records = recorder.0.lock().expect("unpoisoned");
     assert_eq!(records[..6], expected);
     let last = &records[6];
     assert!(
@@ -436,16 +436,16 @@ fn every_change_is_audited_whatever_comes_of_it() {
 fn requests_have_names() {
     let node = TestNode::start();
     let name = |headers: &[&str]| {
-        let answer = node.request("GET", "/healthz", headers, b"");
-        answer.headers["x-request-id"].clone()
+        let response = node.request("GET", "/healthz", headers, b"");
+        response.headers["x-request-id"].clone()
     };
     assert_eq!(name(&["X-Request-Id: a.B_1-2"]), "a.B_1-2");
-    let (one, two) = (name(&[]), name(&[]));
-    assert_ne!(one, two);
-    assert_eq!(one[..16], two[..16], "of one run");
+    let (first, two) = (name(&[]), name(&[]));
+    assert_ne!(first, two);
+    assert_eq!(first[..16], two[..16], "of one run");
     for bad in ["a b", "", "\"", "a/b", "\u{e9}", &"a".repeat(65)] {
-        let given = format!("X-Request-Id: {bad}");
-        assert_eq!(name(&[&given])[..16], one[..16], "{bad}");
+        let header = format!("X-Request-Id: {bad}");
+        assert_eq!(name(&[&header])[..16], first[..16], "{bad}");
     }
 }
 
@@ -455,12 +455,12 @@ fn pages_of_listed_sites_may_call_the_node() {
         config.http.origins = vec!["https://app.example".to_owned()];
     });
     let page = "Origin: https://app.example";
-    let asks = [
+    let preflight = [
         page,
         "Access-Control-Request-Method: PUT",
         "Access-Control-Request-Headers: authorization,x-y",
     ];
-    let allowed = node.request("OPTIONS", "/v1/kv/keys/a", &asks, b"");
+    let allowed = node.request("OPTIONS", "/v1/kv/keys/a", &preflight, b"");
     assert_eq!(allowed.status, 204, "{allowed:?}");
     assert_eq!(
         allowed.headers["access-control-allow-origin"],
@@ -473,18 +473,18 @@ fn pages_of_listed_sites_may_call_the_node() {
     assert!(allowed.headers["access-control-allow-methods"].contains("PUT"));
     // A page can also read why it was refused.
     for (target, status) in [("/v1/kv/range?prefix=", 200), ("/v1/kv/keys/a", 404)] {
-        let answer = node.request("GET", target, &[page], b"");
-        assert_eq!(answer.status, status);
+        let response = node.request("GET", target, &[page], b"");
+        assert_eq!(response.status, status);
         assert_eq!(
-            answer.headers["access-control-allow-origin"],
+            response.headers["access-control-allow-origin"],
             "https://app.example"
         );
-        assert_eq!(answer.headers["vary"], "Origin");
+        assert_eq!(response.headers["vary"], "Origin");
     }
     for method in ["OPTIONS", "GET"] {
-        let other = [&["Origin: https://other.example"], &asks[1..]].concat();
-        let refused = node.request(method, "/v1/kv/keys/a", &other, b"");
-        refused.expect_problem(403, "foreign-origin");
-        assert!(!refused.headers.contains_key("access-control-allow-origin"));
+        let other = [&["Origin: https://other.example"], &preflight[1..]].concat();
+        let rejected = node.request(method, "/v1/kv/keys/a", &other, b"");
+        rejected.expect_problem(403, "foreign-origin");
+        assert!(!rejected.headers.contains_key("access-control-allow-origin"));
     }
 }

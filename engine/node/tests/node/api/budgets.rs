@@ -87,7 +87,7 @@ fn a_large_grpc_message_is_rejected_while_another_request_has_the_memory() {
 }
 
 #[test]
-fn a_websocket_is_told_to_retry_while_another_request_has_the_memory() {
+fn a_websocket_is_advised_to_retry_while_another_request_has_the_memory() {
     let (node, _stalled) = node_without_memory();
     let mut socket = node.connect();
     let upgrade = "GET /v1/documents/a HTTP/1.1\r\nHost: n\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\

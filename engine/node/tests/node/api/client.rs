@@ -32,7 +32,7 @@ fn nowhere() -> String {
 }
 
 #[test]
-fn every_call_has_its_answer() {
+fn every_call_has_its_response() {
     let node = TestNode::start();
     let client = client(&node, vec![node.address.to_string()]);
     node.runtime.block_on(async {
@@ -205,14 +205,14 @@ fn a_session_outlives_its_node() {
 
 /// What a dropped call did is not known; the next one must not be taken for its retry.
 #[test]
-fn a_call_that_was_dropped_is_not_answered_for_the_next_one() {
+fn the_response_to_a_dropped_call_is_not_given_to_the_next_one() {
     let node = TestNode::start();
     let proxy = Proxy::start(node.address, 0);
     let client = client(&node, vec![proxy.address.to_string()]);
     node.runtime.block_on(async {
         let arrived = node
             .host()
-            .blocking(move |_| proxy.kept.recv().expect("the node answered"));
+            .blocking(move |_| proxy.withheld.recv().expect("the node answered"));
         let put = client.put(b"a", "first", Condition::None);
         match first(put, arrived).await {
             First::One(put) => panic!("no answer can come: {put:?}"),
@@ -220,15 +220,15 @@ fn a_call_that_was_dropped_is_not_answered_for_the_next_one() {
         }
         let put = client.put(b"a", "second", Condition::None).await;
         assert_eq!(put.expect("put").revision, 3);
-        let held = client.get(b"a", None, Consistency::Linearizable).await;
-        let held = held.expect("read").expect("there").pair;
-        assert_eq!(held.value, Some(Value::from("second")));
+        let stored = client.get(b"a", None, Consistency::Linearizable).await;
+        let stored = stored.expect("read").expect("there").pair;
+        assert_eq!(stored.value, Some(Value::from("second")));
     });
 }
 
 /// A session that was forgotten is not begun anew by a retry, and a client that knows none that long finds its way.
 #[test]
-fn sessions_that_were_forgotten_are_refused_and_clients_open_others() {
+fn sessions_that_were_forgotten_are_rejected_and_clients_open_others() {
     let node = TestNode::start();
     let old = "000000000000000000000000000000ff:1";
     let put = |ticket: &str| {
@@ -249,13 +249,13 @@ fn sessions_that_were_forgotten_are_refused_and_clients_open_others() {
                 tokio::spawn(async move { replica.propose(Some(session), command).await })
             };
             let proposed: Vec<_> = (client..client + 1000).map(propose).collect();
-            for one in proposed {
-                one.await.expect("it runs").expect("carried out");
+            for task in proposed {
+                task.await.expect("it runs").expect("carried out");
             }
         }
     });
-    let refused = put(old).expect_problem(409, "unknown-session");
-    let index = refused["index"].as_u64().expect("an index");
+    let problem = put(old).expect_problem(409, "unknown-session");
+    let index = problem["index"].as_u64().expect("an index");
     assert_eq!(node.get("/v1/kv/keys/old").expect_json()["version"], 1);
     put(&format!("{index:016x}00000000000000ff:1")).expect_json();
     let client = client(&node, vec![node.address.to_string()]);
@@ -292,10 +292,10 @@ fn a_connection_serves_many_requests() {
         }
     });
     // One for this look at the metrics. Under load some are given up, because the end of an answer is seen late.
-    let made = accepted() - before - 1;
+    let opened = accepted() - before - 1;
     assert!(
-        (1..150).contains(&made),
-        "{made} connections for 200 requests"
+        (1..150).contains(&opened),
+        "{opened} connections for 200 requests"
     );
 }
 
@@ -324,13 +324,13 @@ fn a_backup_passes_over_nodes_that_take_none() {
     let (node, old) = (TestNode::start(), without_routes());
     let backup = |endpoints: Vec<String>| {
         let (client, mut bytes) = (client(&node, endpoints), Vec::new());
-        let taken = node
+        let result = node
             .runtime
             .block_on(client.backup(BackupQuery::default(), &mut bytes));
-        taken.expect("memory takes it")
+        result.expect("memory takes it")
     };
-    let refused = backup(vec![old.clone(); 2]).expect_err("none takes one");
-    assert_eq!(refused.problem_kind(), Some(ProblemKind::UnknownRoute));
+    let error = backup(vec![old.clone(); 2]).expect_err("none takes one");
+    assert_eq!(error.problem_kind(), Some(ProblemKind::UnknownRoute));
     // A client begins at any of its endpoints.
     for at in 0..4 {
         let mut endpoints = vec![old.clone(); 4];

@@ -3,27 +3,31 @@
 use crate::api::node::TestNode;
 use holdfast_test_node::Response;
 
-fn ask(node: &TestNode, method: &str, conditions: &[&str]) -> Response {
+fn send(node: &TestNode, method: &str, conditions: &[&str]) -> Response {
     node.request(method, "/v1/kv/keys/a", conditions, b"v")
 }
 
 #[test]
 fn who_has_it_already_is_not_sent_it_again() {
     let node = TestNode::start();
-    assert_eq!(ask(&node, "GET", &["If-None-Match: *"]).status, 404);
-    ask(&node, "GET", &["If-Match: *"]).expect_problem(412, "precondition-failed");
+    assert_eq!(send(&node, "GET", &["If-None-Match: *"]).status, 404);
+    send(&node, "GET", &["If-Match: *"]).expect_problem(412, "precondition-failed");
     node.put("a", "1").expect_json();
     for condition in ["\"2\"", "W/\"2\"", "*", "\"1\", \"2\""] {
         for method in ["GET", "HEAD"] {
-            let answer = ask(&node, method, &[&format!("If-None-Match: {condition}")]);
-            assert_eq!((answer.status, answer.body.len()), (304, 0), "{condition}");
-            assert_eq!(answer.headers["etag"], "\"2\"");
+            let response = send(&node, method, &[&format!("If-None-Match: {condition}")]);
+            assert_eq!(
+                (response.status, response.body.len()),
+                (304, 0),
+                "{condition}"
+            );
+            assert_eq!(response.headers["etag"], "\"2\"");
         }
     }
-    let other = ask(&node, "GET", &["If-None-Match: \"1\""]);
+    let other = send(&node, "GET", &["If-None-Match: \"1\""]);
     assert_eq!(other.expect_json()["mod_revision"], 2);
-    assert_eq!(ask(&node, "GET", &["If-Match: \"2\""]).status, 200);
-    let gone = ask(&node, "GET", &["If-Match: \"1\""]).expect_problem(412, "precondition-failed");
+    assert_eq!(send(&node, "GET", &["If-Match: \"2\""]).status, 200);
+    let gone = send(&node, "GET", &["If-Match: \"1\""]).expect_problem(412, "precondition-failed");
     assert_eq!(gone["revision"], 2);
     node.put("a", "2").expect_json();
     // As it was then.
@@ -35,7 +39,7 @@ fn who_has_it_already_is_not_sent_it_again() {
     );
     assert_eq!(old.status, 304);
     for bad in ["If-None-Match: 2", "If-Match: \"2", "If-None-Match:"] {
-        ask(&node, "GET", &[bad]).expect_problem(400, "bad-request");
+        send(&node, "GET", &[bad]).expect_problem(400, "bad-request");
     }
 }
 
@@ -43,25 +47,25 @@ fn who_has_it_already_is_not_sent_it_again() {
 fn changes_may_name_what_must_not_be_there() {
     let node = TestNode::start();
     node.put("a", "1").expect_json();
-    ask(&node, "PUT", &["If-None-Match: \"2\""]).expect_problem(412, "precondition-failed");
-    ask(&node, "PUT", &["If-None-Match: W/\"9\", \"2\""])
+    send(&node, "PUT", &["If-None-Match: \"2\""]).expect_problem(412, "precondition-failed");
+    send(&node, "PUT", &["If-None-Match: W/\"9\", \"2\""])
         .expect_problem(412, "precondition-failed");
-    ask(&node, "PUT", &["If-Match: W/\"2\""]).expect_problem(412, "precondition-failed");
-    ask(&node, "PUT", &["If-Match: \"another's\""]).expect_problem(412, "precondition-failed");
-    ask(&node, "PUT", &["If-Match: \"2\", \"3\""]).expect_problem(400, "bad-request");
+    send(&node, "PUT", &["If-Match: W/\"2\""]).expect_problem(412, "precondition-failed");
+    send(&node, "PUT", &["If-Match: \"another's\""]).expect_problem(412, "precondition-failed");
+    send(&node, "PUT", &["If-Match: \"2\", \"3\""]).expect_problem(400, "bad-request");
     assert_eq!(
-        ask(&node, "PUT", &["If-None-Match: \"7\", \"x\""]).expect_json()["revision"],
+        send(&node, "PUT", &["If-None-Match: \"7\", \"x\""]).expect_json()["revision"],
         3
     );
     let both = ["If-Match: \"3\"", "If-None-Match: \"2\""];
-    assert_eq!(ask(&node, "PUT", &both).expect_json()["revision"], 4);
-    ask(&node, "DELETE", &["If-None-Match: \"4\""]).expect_problem(412, "precondition-failed");
+    assert_eq!(send(&node, "PUT", &both).expect_json()["revision"], 4);
+    send(&node, "DELETE", &["If-None-Match: \"4\""]).expect_problem(412, "precondition-failed");
     assert_eq!(
-        ask(&node, "DELETE", &["If-Match: \"5\", \"4\", \"4\""]).status,
+        send(&node, "DELETE", &["If-Match: \"5\", \"4\", \"4\""]).status,
         400
     );
     assert_eq!(
-        ask(&node, "DELETE", &["If-None-Match: \"3\""]).expect_json()["deleted"],
+        send(&node, "DELETE", &["If-None-Match: \"3\""]).expect_json()["deleted"],
         1
     );
 }
@@ -83,8 +87,8 @@ fn a_list_is_read_page_by_page_as_it_was_at_the_first() {
     let first = "/v1/kv/range?limit=3&prefix=k%2F";
     let (mut seen, mut pages, mut target) = (Vec::new(), 0, first.to_owned());
     loop {
-        let answer = node.get(&target);
-        let page = answer.expect_json();
+        let response = node.get(&target);
+        let page = response.expect_json();
         seen.extend(keys(&page));
         assert_eq!(page["count"], 7 - 3 * pages, "from this page on");
         pages += 1;
@@ -94,16 +98,16 @@ fn a_list_is_read_page_by_page_as_it_was_at_the_first() {
             .expect_json();
         let Some(next) = page["next"].as_str() else {
             assert_eq!(
-                (&page["more"], answer.headers.get("link")),
+                (&page["more"], response.headers.get("link")),
                 (&false.into(), None)
             );
             break;
         };
-        let link = &answer.headers["link"];
-        let there = link
+        let link = &response.headers["link"];
+        let next_target = link
             .strip_prefix('<')
             .and_then(|link| link.strip_suffix(">; rel=\"next\""));
-        target = there.expect("a link").to_owned();
+        target = next_target.expect("a link").to_owned();
         assert_eq!(target, format!("{first}&cursor={next}"));
     }
     assert_eq!((seen, pages), (expected, 3));
@@ -116,7 +120,7 @@ fn a_list_is_read_page_by_page_as_it_was_at_the_first() {
 
 /// So a client that reads all pages and then watches from the next revision misses nothing.
 #[test]
-fn every_page_tells_the_revision_of_the_first() {
+fn every_page_reports_the_revision_of_the_first() {
     let node = TestNode::start();
     for key in ["a/1", "a/2", "a/3"] {
         node.request("PUT", &format!("/v1/kv/keys/{key}"), &[], b"v");
@@ -149,8 +153,8 @@ fn a_cursor_is_its_lists_own() {
         "prefix=a/&cursor=AAAA".to_owned(),
         format!("prefix=a/&cursor={}", "A".repeat(8000)),
     ] {
-        let refused = node.get(&format!("/v1/kv/range?{query}"));
-        refused.expect_problem(400, "invalid-cursor");
+        let rejected = node.get(&format!("/v1/kv/range?{query}"));
+        rejected.expect_problem(400, "invalid-cursor");
     }
     node.get(&format!(
         "/v1/kv/range?prefix=a/&cursor={next}&cursor={next}"

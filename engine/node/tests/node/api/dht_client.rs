@@ -56,7 +56,7 @@ fn a_mutable_item_is_signed_by_who_asks() {
     // A forged one is refused by the node that is asked.
     let mut forged = request(3, None);
     forged.text = forged.value.take().map(|_| "another".to_owned());
-    let refused = node.runtime.block_on(client.dht_put(&forged));
-    let error = refused.expect_err("refused").to_string();
+    let result = node.runtime.block_on(client.dht_put(&forged));
+    let error = result.expect_err("refused").to_string();
     assert!(error.contains("signature"), "{error}");
 }

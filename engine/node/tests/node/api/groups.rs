@@ -23,7 +23,7 @@ fn put(node: &TestNode, group: &ReplicaHandle<Kv>, key: &str) {
     });
 }
 
-fn told(node: &TestNode) -> Value {
+fn group_statuses(node: &TestNode) -> Value {
     let status: Value = serde_json::from_slice(&node.get("/v1/status").body).expect("JSON");
     status["groups"].clone()
 }
@@ -31,17 +31,19 @@ fn told(node: &TestNode) -> Value {
 #[test]
 fn a_group_has_its_own_data_and_is_named_in_status_and_metrics() {
     let mut node = TestNode::start();
-    assert_eq!(told(&node), Value::Null);
+    assert_eq!(group_statuses(&node), Value::Null);
     let group = start(&node);
     put(&node, &group, "a");
-    let groups = told(&node);
+    let groups = group_statuses(&node);
     assert_eq!(
         (&groups[0]["name"], &groups[0]["role"]),
         (&"ledger".into(), &"leader".into())
     );
     assert_eq!(node.metric("holdfast_group_leader{group=\"ledger\"}"), 1);
     assert_eq!(node.metric("holdfast_kv_keys"), 0);
-    wait_for("a group that rests", || told(&node)[0]["rests"] == true);
+    wait_for("a group that rests", || {
+        group_statuses(&node)[0]["rests"] == true
+    });
     drop(group);
     node.restart();
     let group = start(&node);

@@ -26,10 +26,10 @@ fn malformed_http_is_turned_away() {
         "PUT /v1/kv/keys/a HTTP/1.1\r\nContent-Length: 10\r\n\r\nshort",
         "PUT /v1/kv/keys/a HTTP/1.1\r\nTransfer-Encoding: gzip\r\n\r\nabc",
     ] {
-        let answer = String::from_utf8_lossy(&node.raw(request.as_bytes())).into_owned();
+        let response = String::from_utf8_lossy(&node.raw(request.as_bytes())).into_owned();
         assert!(
-            answer.starts_with("HTTP/1.1 400 "),
-            "{request:?}: {answer:?}"
+            response.starts_with("HTTP/1.1 400 "),
+            "{request:?}: {response:?}"
         );
     }
     let tls = node.raw(b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03");

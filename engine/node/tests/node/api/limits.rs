@@ -21,8 +21,8 @@ fn read_to_the_end(stream: &mut TcpStream) -> String {
     let mut bytes = Vec::new();
     // A reset is an end too.
     let _ = stream.read_to_end(&mut bytes);
-    let took = began.elapsed();
-    assert!(took < LONG, "the connection stayed for {took:?}");
+    let elapsed = began.elapsed();
+    assert!(elapsed < LONG, "the connection stayed for {elapsed:?}");
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
@@ -49,10 +49,10 @@ fn a_body_that_does_not_come_is_not_waited_for() {
     let mut stream = node.connect();
     let begun = b"PUT /v1/kv/keys/a HTTP/1.1\r\nHost: n\r\nContent-Length: 5\r\n\r\nab";
     stream.write_all(begun).expect("sent");
-    let answer = read_to_the_end(&mut stream);
+    let response = read_to_the_end(&mut stream);
     assert!(
-        answer.starts_with("HTTP/1.1 408 ") && answer.contains("request-timeout"),
-        "{answer}"
+        response.starts_with("HTTP/1.1 408 ") && response.contains("request-timeout"),
+        "{response}"
     );
     assert_eq!(node.get("/v1/kv/keys/a").status, 404);
 }
@@ -71,8 +71,8 @@ fn further_connections_wait_for_one_to_end() {
     let error = third.read(&mut [0]).expect_err("no answer");
     assert_eq!(error.kind(), std::io::ErrorKind::WouldBlock);
     third.set_read_timeout(Some(LONG)).expect("set");
-    let [one, _other] = two;
-    drop(one);
+    let [first, _other] = two;
+    drop(first);
     assert!(read_to_the_end(&mut third).starts_with("HTTP/1.1 200 "));
 }
 
@@ -94,11 +94,11 @@ fn get(path: &str) -> Vec<u8> {
 }
 
 #[test]
-fn an_http2_connection_on_which_nothing_is_asked_ends() {
+fn an_http2_connection_without_requests_ends() {
     let node = TestNode::start_with(|config| config.limits.head_timeout = SHORT);
-    for asked in [Vec::new(), get("/healthz")] {
+    for request in [Vec::new(), get("/healthz")] {
         let mut stream = node.connect();
-        let begun = [PREFACE, &frame(4, 0, 0, &[]), &asked].concat();
+        let begun = [PREFACE, &frame(4, 0, 0, &[]), &request].concat();
         stream.write_all(&begun).expect("sent");
         read_to_the_end(&mut stream);
     }
@@ -142,14 +142,14 @@ fn a_rejection_reaches_a_client_that_is_still_sending() {
             "{request} HTTP/1.1\r\nHost: n\r\nConnection: close\r\nContent-Length: {len}\r\n\r\n"
         );
         stream.write_all(head.as_bytes()).expect("sent");
-        for piece in body.chunks(64 << 10) {
-            stream.write_all(piece).expect("it is taken");
+        for chunk in body.chunks(64 << 10) {
+            stream.write_all(chunk).expect("it is taken");
         }
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).expect("an answer");
+        let mut response = String::new();
+        stream.read_to_string(&mut response).expect("an answer");
         assert!(
-            answer.starts_with(&format!("HTTP/1.1 {status} ")),
-            "{request}: {answer}"
+            response.starts_with(&format!("HTTP/1.1 {status} ")),
+            "{request}: {response}"
         );
     }
 }
@@ -172,8 +172,8 @@ fn web_pages_are_no_clients() {
     let foreign = "Origin: http://evil.example";
     post(&[json, foreign]).expect_problem(403, "foreign-origin");
     for method in ["PUT", "DELETE", "GET"] {
-        let asked = node.request(method, "/v1/kv/keys/a", &[foreign], b"");
-        asked.expect_problem(403, "foreign-origin");
+        let response = node.request(method, "/v1/kv/keys/a", &[foreign], b"");
+        response.expect_problem(403, "foreign-origin");
     }
     assert_eq!(node.get("/v1/kv/keys/a").status, 404, "nothing was changed");
     post(&[json]).expect_json();
@@ -218,11 +218,11 @@ fn a_node_whose_storage_has_failed_says_so() {
     let node = TestNode::start_with(|config| config.raft.segment_bytes = 64 << 10);
     std::fs::remove_dir_all(node.data().join("replica/log")).expect("it is there");
     let value = "v".repeat(40_000);
-    let refused = (0..10).find_map(|_| {
+    let rejected = (0..10).find_map(|_| {
         let put = node.put("a", &value);
         (put.status != 200).then_some(put)
     });
-    refused.expect("the log is full");
+    rejected.expect("the log is full");
     let unwell = node.get("/healthz").expect_problem(503, "unavailable");
     let detail = unwell["detail"].as_str().expect("text");
     assert!(detail.contains("log"), "{detail}");

@@ -20,7 +20,7 @@ pub struct TestNode {
     pub node_host: Host,
     /// The configuration of the next start.
     pub config: EngineConfig,
-    _folder: TempDir,
+    _directory: TempDir,
 }
 
 impl TestNode {
@@ -61,14 +61,14 @@ impl TestNode {
         hooks: TestHooks,
         configure: impl FnOnce(&mut EngineConfig),
     ) -> TestNode {
-        let folder = tempfile::tempdir().expect("a folder");
+        let directory = tempfile::tempdir().expect("a folder");
         let mut config = EngineConfig::default();
-        let base = base_config(folder.path());
+        let base = base_config(directory.path());
         config.node = base.node;
         config.raft = base.raft;
         configure(&mut config);
         let runtime = Runtime::new().expect("a runtime");
-        let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
+        let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
         let node_host = adapt(&host);
         let start = Node::launch_with(node_host.clone(), config.clone(), hooks);
         let node = runtime.block_on(start).expect("starts");
@@ -83,7 +83,7 @@ impl TestNode {
             host,
             node_host,
             config,
-            _folder: folder,
+            _directory: directory,
         }
     }
 

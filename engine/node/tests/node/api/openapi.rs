@@ -23,24 +23,24 @@ const METHODS: [&str; 8] = [
 ];
 
 fn document(node: &TestNode) -> Value {
-    let answer = node.get("/openapi.json");
-    assert_eq!(answer.headers["content-type"], "application/json");
-    answer.expect_json()
+    let response = node.get("/openapi.json");
+    assert_eq!(response.headers["content-type"], "application/json");
+    response.expect_json()
 }
 
 /// Fails when `value` has members that the specification does not know at this place, or lacks some.
 #[track_caller]
-fn check_members(place: &str, value: &Value, required: &[&str], optional: &[&str]) {
-    let members = object(value).unwrap_or_else(|error| panic!("{place}: {error}"));
+fn check_members(location: &str, value: &Value, required: &[&str], optional: &[&str]) {
+    let members = object(value).unwrap_or_else(|error| panic!("{location}: {error}"));
     for name in required {
-        assert!(members.contains_key(*name), "{place} lacks {name}");
+        assert!(members.contains_key(*name), "{location} lacks {name}");
     }
     for name in members.keys().map(String::as_str) {
         let is_known =
             required.contains(&name) || optional.contains(&name) || name.starts_with("x-");
         assert!(
             is_known,
-            "{place} has {name}, which OpenAPI 3.1 does not know there"
+            "{location} has {name}, which OpenAPI 3.1 does not know there"
         );
     }
 }
@@ -210,13 +210,13 @@ fn check_parameters(id: &str, operation: &Operation<'_>) {
         let optional = ["description", "required", "schema", "content", "deprecated"];
         check_members(id, parameter, &["name", "in", "schema"], &optional);
         let name = text(&parameter["name"]).expect("a name");
-        let place = text(&parameter["in"]).expect("a place");
+        let location = text(&parameter["in"]).expect("a place");
         assert!(
-            ["path", "query", "header", "cookie"].contains(&place),
-            "{id}: {place}"
+            ["path", "query", "header", "cookie"].contains(&location),
+            "{id}: {location}"
         );
-        assert!(seen.insert((name, place)), "{id}: {name} twice");
-        if place == "path" {
+        assert!(seen.insert((name, location)), "{id}: {name} twice");
+        if location == "path" {
             assert_eq!(parameter["required"], true, "{id}: {name}");
             in_path.insert(name);
         }
@@ -266,43 +266,43 @@ fn check_content(id: &str, content: &Value) {
 }
 
 /// Checks answers against what the document says of them, and remembers whose they were.
-struct Judge<'a> {
+struct Checker<'a> {
     document: &'a Value,
     seen: BTreeSet<String>,
 }
 
-impl Judge<'_> {
+impl Checker<'_> {
     #[track_caller]
-    fn see(&mut self, id: &str, answer: &Response) {
-        match answer.headers.get("content-type") {
+    fn see(&mut self, id: &str, actual: &Response) {
+        match actual.headers.get("content-type") {
             None => {
-                assert!(answer.body.is_empty(), "{id}: {answer:?}");
-                let response = self.response(id, answer.status);
+                assert!(actual.body.is_empty(), "{id}: {actual:?}");
+                let response = self.response(id, actual.status);
                 assert!(response["description"].is_string() && response["content"].is_null());
                 self.seen.insert(id.to_owned());
             }
             // A file in one of several formats.
-            Some(_) if self.response(id, answer.status)["content"]["*/*"].is_object() => {
+            Some(_) if self.response(id, actual.status)["content"]["*/*"].is_object() => {
                 self.seen.insert(id.to_owned());
             }
             Some(media_type) => {
                 let value = match media_type.starts_with("text/") {
-                    true => String::from_utf8(answer.body.clone()).expect("text").into(),
+                    true => String::from_utf8(actual.body.clone()).expect("text").into(),
                     false if media_type == "application/octet-stream" => {
-                        String::from_utf8_lossy(&answer.body).into()
+                        String::from_utf8_lossy(&actual.body).into()
                     }
-                    false => answer.json(),
+                    false => actual.json(),
                 };
-                self.see_value(id, answer.status, media_type, &value);
+                self.see_value(id, actual.status, media_type, &value);
             }
         }
-        for header in self.response(id, answer.status)["headers"]
+        for header in self.response(id, actual.status)["headers"]
             .as_object()
             .into_iter()
             .flatten()
         {
             assert!(
-                answer.headers.contains_key(&header.0.to_lowercase()),
+                actual.headers.contains_key(&header.0.to_lowercase()),
                 "{id}: no {}",
                 header.0
             );
@@ -311,7 +311,9 @@ impl Judge<'_> {
 
     fn response(&self, id: &str, status: u16) -> &Value {
         let all = operations(self.document);
-        let described = all.iter().find(|one| one.item["operationId"] == id);
+        let described = all
+            .iter()
+            .find(|operation| operation.item["operationId"] == id);
         let described = described.unwrap_or_else(|| panic!("no operation {id}"));
         &described.item["responses"][status.to_string()]
     }
@@ -334,19 +336,19 @@ impl Judge<'_> {
         if status < 300 {
             self.seen.insert(id.to_owned());
         } else {
-            let told = text(&response["description"]).expect("text");
+            let description = text(&response["description"]).expect("text");
             let kind = text(&value["type"]).expect("a type").rsplit(':').next();
             let kind = format!("`{}`:", kind.expect("a part"));
             assert!(
-                told.contains(&kind),
-                "{id} is not said to refuse with {kind} {told}"
+                description.contains(&kind),
+                "{id} is not said to refuse with {kind} {description}"
             );
         }
     }
 }
 
 #[test]
-fn answers_are_as_described() {
+fn responses_are_as_described() {
     let node = TestNode::start_with(|config| {
         let key_file = config.node.data.with_file_name("cluster-key");
         std::fs::write(&key_file, "5e".repeat(32)).expect("written");
@@ -358,102 +360,102 @@ fn answers_are_as_described() {
         config.ledger.enabled = true;
     });
     let document = document(&node);
-    let mut judge = Judge {
+    let mut checker = Checker {
         document: &document,
         seen: BTreeSet::new(),
     };
     let key = "/v1/kv/keys/a/b%00";
     let request =
         |method: &str, target: &str, headers: &[&str]| node.request(method, target, headers, b"v");
-    judge.see("kvGet", &node.get(key));
-    judge.see("kvPut", &request("PUT", key, &[]));
-    judge.see("kvPut", &request("PUT", &format!("{key}?prev_kv"), &[]));
-    judge.see("kvPut", &request("PUT", key, &["If-None-Match: *"]));
-    judge.see("kvPut", &request("PUT", key, &["Holdfast-Session: x"]));
-    judge.see("kvGet", &node.get(key));
-    judge.see("kvGet", &node.get(&format!("{key}?revision=99")));
+    checker.see("kvGet", &node.get(key));
+    checker.see("kvPut", &request("PUT", key, &[]));
+    checker.see("kvPut", &request("PUT", &format!("{key}?prev_kv"), &[]));
+    checker.see("kvPut", &request("PUT", key, &["If-None-Match: *"]));
+    checker.see("kvPut", &request("PUT", key, &["Holdfast-Session: x"]));
+    checker.see("kvGet", &node.get(key));
+    checker.see("kvGet", &node.get(&format!("{key}?revision=99")));
     for query in ["", "&limit=1", "&keys_only", "&count_only", "&revision=1"] {
-        judge.see(
+        checker.see(
             "kvRange",
             &node.get(&format!("/v1/kv/range?prefix={query}")),
         );
     }
-    judge.see("kvRange", &node.get("/v1/kv/range"));
+    checker.see("kvRange", &node.get("/v1/kv/range"));
     let txn = r#"{
         "success": [{"put": {"key": "b", "value": "", "prev_kv": true}}, {"range": {"prefix": ""}},
                     {"delete": {"key": "c", "prev_kv": true}}]
     }"#;
-    judge.see("kvTxn", &node.post("/v1/kv/txn", txn));
-    judge.see("kvTxn", &node.post("/v1/kv/txn", "{"));
-    judge.see("kvTxn", &request("POST", "/v1/kv/txn", &[]));
-    judge.see(
+    checker.see("kvTxn", &node.post("/v1/kv/txn", txn));
+    checker.see("kvTxn", &node.post("/v1/kv/txn", "{"));
+    checker.see("kvTxn", &request("POST", "/v1/kv/txn", &[]));
+    checker.see(
         "kvDelete",
         &request("DELETE", &format!("{key}?prev_kv"), &[]),
     );
-    judge.see("kvDelete", &request("DELETE", key, &["If-Match: *"]));
-    judge.see(
+    checker.see("kvDelete", &request("DELETE", key, &["If-Match: *"]));
+    checker.see(
         "kvDeleteRange",
         &request("DELETE", "/v1/kv/range?prefix=&prev_kv", &[]),
     );
-    judge.see(
+    checker.see(
         "kvDeleteRange",
         &request("DELETE", "/v1/kv/range", &["Origin: http://x.example"]),
     );
     for line in watch_lines(&node, 3) {
-        judge.see_value("kvWatch", 200, "application/x-ndjson", &line);
+        checker.see_value("kvWatch", 200, "application/x-ndjson", &line);
     }
-    judge.see(
+    checker.see(
         "kvCompact",
         &node.post("/v1/kv/compact", r#"{"revision": 3}"#),
     );
-    judge.see(
+    checker.see(
         "kvCompact",
         &node.post("/v1/kv/compact", r#"{"revision": 3}"#),
     );
-    judge.see("kvWatch", &node.get("/v1/kv/watch?prefix=&from_revision=1"));
-    judge.see("kvGet", &node.get(&format!("{key}?revision=2")));
+    checker.see("kvWatch", &node.get("/v1/kv/watch?prefix=&from_revision=1"));
+    checker.see("kvGet", &node.get(&format!("{key}?revision=2")));
     let member = r#"{"node": 2, "address": "127.0.0.1:9"}"#;
-    judge.see("addMember", &node.post("/v1/cluster/members", member));
-    judge.see("addMember", &node.post("/v1/cluster/members", member));
-    judge.see("cluster", &node.get("/v1/cluster"));
-    judge.see("clusterOverview", &node.get("/v1/cluster/overview"));
-    judge.see(
+    checker.see("addMember", &node.post("/v1/cluster/members", member));
+    checker.see("addMember", &node.post("/v1/cluster/members", member));
+    checker.see("cluster", &node.get("/v1/cluster"));
+    checker.see("clusterOverview", &node.get("/v1/cluster/overview"));
+    checker.see(
         "removeMember",
         &request("DELETE", "/v1/cluster/members/2", &[]),
     );
-    judge.see(
+    checker.see(
         "removeMember",
         &request("DELETE", "/v1/cluster/members/7", &[]),
     );
-    see_links(&node, &mut judge);
-    see_keys(&node, &mut judge);
-    see_dht(&node, &mut judge);
-    see_blobs(&node, &mut judge);
-    see_gnutella(&node, &mut judge);
-    see_invoices(&node, &mut judge);
-    see_payouts(&node, &mut judge);
-    see_experiments(&node, &mut judge);
-    see_models(&node, &mut judge);
+    see_links(&node, &mut checker);
+    see_keys(&node, &mut checker);
+    see_dht(&node, &mut checker);
+    see_blobs(&node, &mut checker);
+    see_gnutella(&node, &mut checker);
+    see_invoices(&node, &mut checker);
+    see_payouts(&node, &mut checker);
+    see_experiments(&node, &mut checker);
+    see_models(&node, &mut checker);
     let (rows, csv) = ("/v1/columns/tables/t/rows", ["Content-Type: text/csv"]);
-    judge.see(
+    checker.see(
         "columnsImport",
         &node.request("POST", rows, &csv, b"n\n1\n"),
     );
     for sql in ["delete from t where n = 2", "select * from t", "select"] {
         let body = format!(r#"{{"sql": "{sql}"}}"#);
-        judge.see("columnsSql", &node.post("/v1/columns/sql", &body));
+        checker.see("columnsSql", &node.post("/v1/columns/sql", &body));
     }
-    judge.see(
+    checker.see(
         "columnsQuery",
         &node.get("/v1/columns/query?sql=select+n+from+t"),
     );
-    judge.see("status", &node.get("/v1/status"));
-    judge.see("status", &node.get("/v1/status?digest"));
-    judge.see(
+    checker.see("status", &node.get("/v1/status"));
+    checker.see("status", &node.get("/v1/status?digest"));
+    checker.see(
         "transferLeadership",
         &node.post("/v1/cluster/transfer", r#"{"to": 1}"#),
     );
-    judge.see(
+    checker.see(
         "transferLeadership",
         &node.post("/v1/cluster/transfer", r#"{"to": 9}"#),
     );
@@ -461,19 +463,23 @@ fn answers_are_as_described() {
         "/v1/document-updates/x",
         b"\x01\x01\x07\x00\x04\x01\x01t\x02hi\x00",
     );
-    judge.see(
+    checker.see(
         "documentsImport",
         &node.request("POST", updates, &[], update),
     );
-    judge.see("documentsExport", &node.get(updates));
-    judge.see("health", &node.get("/healthz"));
-    judge.see("ready", &node.get("/readyz"));
-    judge.see("metrics", &node.get("/metrics"));
-    judge.see("openapi", &node.get("/openapi.json"));
-    judge.see("backup", &node.get("/v1/backup"));
+    checker.see("documentsExport", &node.get(updates));
+    checker.see("health", &node.get("/healthz"));
+    checker.see("ready", &node.get("/readyz"));
+    checker.see("metrics", &node.get("/metrics"));
+    checker.see("openapi", &node.get("/openapi.json"));
+    checker.see("backup", &node.get("/v1/backup"));
     let all: BTreeSet<String> = operations(&document)
         .iter()
-        .map(|one| text(&one.item["operationId"]).expect("an id").to_owned())
+        .map(|operation| {
+            text(&operation.item["operationId"])
+                .expect("an id")
+                .to_owned()
+        })
         .collect();
     // Answers of typed operations are described by the types that they are made of.
     let paths = holdfast_node::OFFERED
@@ -482,7 +488,7 @@ fn answers_are_as_described() {
     let typed = paths.flat_map(|path| path.operations);
     let typed = typed.filter(|operation| operation.types.is_some());
     let typed: BTreeSet<String> = typed.map(|operation| operation.id.to_owned()).collect();
-    let unseen: Vec<_> = all.difference(&judge.seen).collect();
+    let unseen: Vec<_> = all.difference(&checker.seen).collect();
     let unseen: Vec<_> = unseen
         .into_iter()
         .filter(|id| !typed.contains(*id))
@@ -501,7 +507,7 @@ fn answers_are_as_described() {
 }
 
 /// Checks the answers of the link checker and of its records.
-fn see_links(node: &TestNode, judge: &mut Judge<'_>) {
+fn see_links(node: &TestNode, checker: &mut Checker<'_>) {
     let site = Site::start();
     // So that there is a run to be compared with.
     let first = start_check(node, &site);
@@ -510,14 +516,14 @@ fn see_links(node: &TestNode, judge: &mut Judge<'_>) {
     let id = &job["/v1/links/jobs/".len()..];
     wait_until_over(node, &job);
     let order = |verb: &str| node.post(&format!("{job}/{verb}"), "");
-    judge.see("linksCancelJob", &order("cancel"));
-    judge.see("linksListJobs", &node.get("/v1/links/jobs?limit=1"));
-    judge.see("linksListJobs", &node.get("/v1/links/jobs?cursor=x"));
-    let told = node.get(&job);
-    assert!(told.json()["comparison"].is_object());
-    judge.see("linksGetJob", &told);
-    judge.see("linksGetJob", &node.get("/v1/links/jobs/7"));
-    judge.see("linksListResults", &node.get(&format!("{job}/results")));
+    checker.see("linksCancelJob", &order("cancel"));
+    checker.see("linksListJobs", &node.get("/v1/links/jobs?limit=1"));
+    checker.see("linksListJobs", &node.get("/v1/links/jobs?cursor=x"));
+    let status = node.get(&job);
+    assert!(status.json()["comparison"].is_object());
+    checker.see("linksGetJob", &status);
+    checker.see("linksGetJob", &node.get("/v1/links/jobs/7"));
+    checker.see("linksListResults", &node.get(&format!("{job}/results")));
     for format in Format::ALL {
         let target = format!("{job}/report?format={}", format.name());
         let (head, body) = node.stream(&target, &[]);
@@ -526,35 +532,35 @@ fn see_links(node: &TestNode, judge: &mut Judge<'_>) {
             Format::Json => serde_json::from_str(&body).expect("JSON"),
             _ => Value::String(body),
         };
-        judge.see_value("linksReport", 200, media_type, &value);
+        checker.see_value("linksReport", 200, media_type, &value);
     }
-    judge.see("linksReport", &node.get(&format!("{job}/report?format=x")));
+    checker.see("linksReport", &node.get(&format!("{job}/report?format=x")));
     let (head, body) = node.stream(&format!("{job}/events"), &[]);
     for (_, data) in events(&body) {
-        judge.see_value("linksEvents", 200, &head["content-type"], &data);
+        checker.see_value("linksEvents", 200, &head["content-type"], &data);
     }
-    judge.see(
+    checker.see(
         "linksEvents",
         &node.get(&format!("/v1/links/jobs/{id}0/events")),
     );
-    judge.see("linksDeleteJob", &node.request("DELETE", &job, &[], b""));
-    judge.see("linksDeleteJob", &node.request("DELETE", &job, &[], b""));
+    checker.see("linksDeleteJob", &node.request("DELETE", &job, &[], b""));
+    checker.see("linksDeleteJob", &node.request("DELETE", &job, &[], b""));
     let later = r#"{"target_domain": "a.invalid", "scheduled_for": "REPLACED", "options": {"max_depth": 1}}"#;
     let time = holdfast_links::time::format(node.host().unix_time().as_nanos() + 3_600_000_000_000);
     let later = later.replace("REPLACED", &time);
     let created = node.post("/v1/links/jobs", &later);
-    judge.see("linksCreateJob", &created);
-    judge.see("linksCreateJob", &node.post("/v1/links/jobs", "{}"));
+    checker.see("linksCreateJob", &created);
+    checker.see("linksCreateJob", &node.post("/v1/links/jobs", "{}"));
     let job = &created.headers["location"];
     let order = |verb: &str| node.post(&format!("{job}/{verb}"), "");
-    judge.see("linksCancelJob", &order("cancel"));
-    judge.see("linksResumeJob", &order("resume"));
-    judge.see("listAudit", &node.get("/v1/audit"));
-    judge.see("listDeadLetters", &node.get("/v1/outbox/dead-letters"));
+    checker.see("linksCancelJob", &order("cancel"));
+    checker.see("linksResumeJob", &order("resume"));
+    checker.see("listAudit", &node.get("/v1/audit"));
+    checker.see("listDeadLetters", &node.get("/v1/outbox/dead-letters"));
     let revive = node.post("/v1/outbox/dead-letters/1/revive", "");
-    judge.see("reviveDeadLetter", &revive);
+    checker.see("reviveDeadLetter", &revive);
     // There is none to be revived: what cannot be done at all is not given up, and what may be is tried for long.
-    judge.seen.insert("reviveDeadLetter".to_owned());
+    checker.seen.insert("reviveDeadLetter".to_owned());
 }
 
 /// The first lines of a watch of everything from the beginning.
@@ -571,11 +577,11 @@ fn watch_lines(node: &TestNode, count: usize) -> Vec<Value> {
     documents.take(count).map(parse).collect()
 }
 
-fn see_keys(node: &TestNode, judge: &mut Judge<'_>) {
+fn see_keys(node: &TestNode, checker: &mut Checker<'_>) {
     let order = r#"{"scopes": ["kv:read"], "name": "reader"}"#;
     let created = node.post("/v1/keys", order);
-    judge.see("keysCreate", &created);
-    judge.see(
+    checker.see("keysCreate", &created);
+    checker.see(
         "keysCreate",
         &node.post("/v1/keys", r#"{"scopes": ["no:such"]}"#),
     );
@@ -583,20 +589,20 @@ fn see_keys(node: &TestNode, judge: &mut Judge<'_>) {
     let created = created.json();
     let secret = text(&created["key"]).expect("the key").to_owned();
     let path = format!("/v1/keys/{}", text(&created["id"]).expect("an id"));
-    for answer in [node.get("/v1/keys"), node.get(&path)] {
+    for response in [node.get("/v1/keys"), node.get(&path)] {
         assert!(
-            !String::from_utf8_lossy(&answer.body).contains(&secret),
+            !String::from_utf8_lossy(&response.body).contains(&secret),
             "it is told once"
         );
     }
-    judge.see("keysList", &node.get("/v1/keys"));
-    judge.see("keysGet", &node.get(&path));
-    judge.see("keysGet", &node.get("/v1/keys/000000000000"));
-    judge.see("keysRevoke", &node.request("DELETE", &path, &[], b""));
+    checker.see("keysList", &node.get("/v1/keys"));
+    checker.see("keysGet", &node.get(&path));
+    checker.see("keysGet", &node.get("/v1/keys/000000000000"));
+    checker.see("keysRevoke", &node.request("DELETE", &path, &[], b""));
     let headers = ["Content-Type: application/json", "Idempotency-Key: \"one\""];
     for body in [order, order, r#"{"scopes": ["*"]}"#] {
-        let answer = node.request("POST", "/v1/keys", &headers, body.as_bytes());
-        judge.see("keysCreate", &answer);
+        let response = node.request("POST", "/v1/keys", &headers, body.as_bytes());
+        checker.see("keysCreate", &response);
     }
     let revoked = node.get(&path).expect_json();
     assert!(revoked["revoked_at"].is_string(), "{revoked}");
@@ -606,7 +612,7 @@ fn see_keys(node: &TestNode, judge: &mut Judge<'_>) {
 fn the_parameters_that_are_described_are_those_that_are_taken() {
     let node = TestNode::start();
     let document = document(&node);
-    let mut asked = 0;
+    let mut checked = 0;
     for operation in operations(&document) {
         let own = operation.item["parameters"]
             .as_array()
@@ -630,32 +636,39 @@ fn the_parameters_that_are_described_are_those_that_are_taken() {
             ""
         };
         let target = format!("{path}?{which}nonsense");
-        let answer = node.request(&operation.method.to_uppercase(), &target, &[], b"");
-        if answer.status != 400 {
+        let response = node.request(&operation.method.to_uppercase(), &target, &[], b"");
+        if response.status != 400 {
             // A probe ignores unknown parameters, and validates those that are described.
-            assert_eq!(answer.status, 200, "{target}");
+            assert_eq!(response.status, 200, "{target}");
             for name in described {
-                let answer = node.get(&format!("{path}?{name}=nonsense"));
-                assert_eq!(answer.status, 400, "{path} ignores {name}");
+                let response = node.get(&format!("{path}?{name}=nonsense"));
+                assert_eq!(response.status, 400, "{path} ignores {name}");
             }
             continue;
         }
-        asked += 1;
-        let detail = answer.json()["detail"].as_str().expect("text").to_owned();
-        let (_, taken) = detail.split_once(" (supported: ").expect("it is told");
-        let taken = taken.strip_suffix(')').expect("the list is closed");
-        let taken: BTreeSet<&str> = taken.split(", ").filter(|name| *name != "none").collect();
-        assert_eq!(taken, described, "{} {}", operation.method, operation.path);
+        checked += 1;
+        let detail = response.json()["detail"].as_str().expect("text").to_owned();
+        let (_, supported) = detail.split_once(" (supported: ").expect("it is told");
+        let supported = supported.strip_suffix(')').expect("the list is closed");
+        let supported: BTreeSet<&str> = supported
+            .split(", ")
+            .filter(|name| *name != "none")
+            .collect();
+        assert_eq!(
+            supported, described,
+            "{} {}",
+            operation.method, operation.path
+        );
     }
-    assert!(asked >= 9, "only {asked} operations were asked");
+    assert!(checked >= 9, "only {checked} operations were asked");
 }
 
 #[test]
-fn what_may_be_read_may_be_asked_for_the_head_of() {
+fn what_may_be_read_also_supports_head() {
     let node = TestNode::start();
-    let whole = node.get("/openapi.json");
+    let full = node.get("/openapi.json");
     let head = node.request("HEAD", "/openapi.json", &[], b"");
-    assert_eq!(head.headers["content-length"], whole.body.len().to_string());
+    assert_eq!(head.headers["content-length"], full.body.len().to_string());
     let watch = node.request("HEAD", "/v1/kv/watch?prefix=", &[], b"");
     assert_eq!(
         (watch.status, watch.headers["allow"].as_str()),
@@ -663,47 +676,53 @@ fn what_may_be_read_may_be_asked_for_the_head_of() {
     );
 }
 
-fn see_blobs(node: &TestNode, judge: &mut Judge<'_>) {
+fn see_blobs(node: &TestNode, checker: &mut Checker<'_>) {
     // A blob that is JSON, to be judged as one.
     let stored = node.request("PUT", "/v1/blobs", &[], b"\"x\"");
-    judge.see("blobsPut", &stored);
-    judge.see("blobsList", &node.get("/v1/blobs"));
+    checker.see("blobsPut", &stored);
+    checker.see("blobsList", &node.get("/v1/blobs"));
     let stored = stored.json();
     let path = format!("/v1/blobs/{}", text(&stored["id"]).expect("an id"));
-    judge.see("blobsGet", &node.get(&path));
+    checker.see("blobsGet", &node.get(&path));
     let beyond = node.request("GET", &path, &["Range: bytes=9-"], b"");
-    judge.see("blobsGet", &beyond);
-    judge.see("blobsDelete", &node.request("DELETE", &path, &[], b""));
-    judge.see("blobsDelete", &node.request("DELETE", &path, &[], b""));
+    checker.see("blobsGet", &beyond);
+    checker.see("blobsDelete", &node.request("DELETE", &path, &[], b""));
+    checker.see("blobsDelete", &node.request("DELETE", &path, &[], b""));
 }
 
-fn see_dht(node: &TestNode, judge: &mut Judge<'_>) {
+fn see_dht(node: &TestNode, checker: &mut Checker<'_>) {
     let network = dht::network_around(node, node.host(), &node.runtime);
-    judge.see("dhtStatus", &node.get("/v1/dht"));
-    judge.see("dhtNodes", &node.get("/v1/dht/nodes"));
-    judge.see("dhtPublishCluster", &node.post("/v1/dht/cluster", "{}"));
-    judge.see("dhtShowCluster", &node.get("/v1/dht/cluster"));
+    checker.see("dhtStatus", &node.get("/v1/dht"));
+    checker.see("dhtNodes", &node.get("/v1/dht/nodes"));
+    checker.see("dhtPublishCluster", &node.post("/v1/dht/cluster", "{}"));
+    checker.see("dhtShowCluster", &node.get("/v1/dht/cluster"));
     let id = network.id(0);
-    judge.see("dhtLookup", &node.get(&format!("/v1/dht/lookup/{id}")));
-    judge.see("dhtLookup", &node.get("/v1/dht/lookup/7"));
+    checker.see("dhtLookup", &node.get(&format!("/v1/dht/lookup/{id}")));
+    checker.see("dhtLookup", &node.get("/v1/dht/lookup/7"));
     let stored = node.post("/v1/dht/items", r#"{"text": "hello", "keep": true}"#);
-    judge.see("dhtPutItem", &stored);
-    judge.see("dhtPutItem", &node.post("/v1/dht/items", "{}"));
+    checker.see("dhtPutItem", &stored);
+    checker.see("dhtPutItem", &node.post("/v1/dht/items", "{}"));
     let target = stored.json()["target"].clone();
     let item = format!("/v1/dht/items/{}", text(&target).expect("an id"));
-    judge.see("dhtGetItem", &node.get(&item));
-    judge.see("dhtGetItem", &node.get(&format!("/v1/dht/items/{id}")));
+    checker.see("dhtGetItem", &node.get(&item));
+    checker.see("dhtGetItem", &node.get(&format!("/v1/dht/items/{id}")));
     let peers = format!("/v1/dht/peers/{id}");
     let announced = node.post(&peers, r#"{"port": 4242, "seed": true, "keep": true}"#);
-    judge.see("dhtAnnounce", &announced);
-    judge.see("dhtAnnounce", &node.post(&peers, r#"{"port": 0}"#));
-    judge.see("dhtGetPeers", &node.get(&peers));
-    judge.see("dhtSample", &node.get(&format!("/v1/dht/samples/{id}")));
-    judge.see("dhtListKept", &node.get("/v1/dht/kept"));
-    let kept = item.replace("/items/", "/kept/items/");
+    checker.see("dhtAnnounce", &announced);
+    checker.see("dhtAnnounce", &node.post(&peers, r#"{"port": 0}"#));
+    checker.see("dhtGetPeers", &node.get(&peers));
+    checker.see("dhtSample", &node.get(&format!("/v1/dht/samples/{id}")));
+    checker.see("dhtListKept", &node.get("/v1/dht/kept"));
+    let republished = item.replace("/items/", "/kept/items/");
     for _ in 0..2 {
-        judge.see("dhtForgetItem", &node.request("DELETE", &kept, &[], b""));
+        checker.see(
+            "dhtForgetItem",
+            &node.request("DELETE", &republished, &[], b""),
+        );
     }
-    let kept = format!("/v1/dht/kept/peers/{id}");
-    judge.see("dhtForgetPeer", &node.request("DELETE", &kept, &[], b""));
+    let republished = format!("/v1/dht/kept/peers/{id}");
+    checker.see(
+        "dhtForgetPeer",
+        &node.request("DELETE", &republished, &[], b""),
+    );
 }

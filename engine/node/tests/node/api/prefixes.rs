@@ -106,11 +106,11 @@ fn a_prefix_opens_its_own_objects_and_no_others() {
     ]]);
     for (seed, team) in [(RED, "red"), (ADMIN, "blue")] {
         for request in requests() {
-            let answer = send(&node, seed, &request.replace("TEAM", team));
+            let response = send(&node, seed, &request.replace("TEAM", team));
             assert!(
-                answer.status < 300,
+                response.status < 300,
                 "{team} {request}: {}",
-                String::from_utf8_lossy(&answer.body)
+                String::from_utf8_lossy(&response.body)
             );
         }
     }
@@ -118,13 +118,13 @@ fn a_prefix_opens_its_own_objects_and_no_others() {
     send(&node, ADMIN, "DELETE /elasticsearch/blue-i/_alias/red-x").expect_json();
 
     for request in requests().iter().filter(|request| request.contains("TEAM")) {
-        let answer = send(&node, RED, &request.replace("TEAM", "blue"));
+        let response = send(&node, RED, &request.replace("TEAM", "blue"));
         // A table that a client may not access does not exist for it.
-        let is_hidden = answer.status == 404 && request.contains("/columns/");
+        let is_hidden = response.status == 404 && request.contains("/columns/");
         assert!(
-            answer.status == 403 || is_hidden,
+            response.status == 403 || is_hidden,
             "{request}: {}",
-            String::from_utf8_lossy(&answer.body)
+            String::from_utf8_lossy(&response.body)
         );
     }
     for request in [

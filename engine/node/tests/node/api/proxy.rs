@@ -12,16 +12,16 @@ use std::{
 pub struct Proxy {
     pub address: SocketAddr,
     /// Told once, when the node has answered something that was kept.
-    pub kept: mpsc::Receiver<()>,
+    pub withheld: mpsc::Receiver<()>,
 }
 
 impl Proxy {
-    pub fn start(node: SocketAddr, answers: usize) -> Proxy {
+    pub fn start(node: SocketAddr, forwarded_chunks: usize) -> Proxy {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let address = listener.local_addr().expect("bound");
-        let (tell, kept) = mpsc::channel();
+        let (notify, withheld) = mpsc::channel();
         thread::spawn(move || {
-            let mut limit = Some((answers, tell));
+            let mut limit = Some((forwarded_chunks, notify));
             for client in listener.incoming() {
                 let client = client.expect("accepted");
                 let node = TcpStream::connect(node).expect("it listens");
@@ -31,7 +31,7 @@ impl Proxy {
                 thread::spawn(move || pass_on(node, client, limit));
             }
         });
-        Proxy { address, kept }
+        Proxy { address, withheld }
     }
 }
 
@@ -48,9 +48,9 @@ fn pass_on(mut from: TcpStream, mut to: TcpStream, mut limit: Option<(usize, mps
             Ok(len) => len,
         };
         match &mut limit {
-            Some((0, tell)) => {
+            Some((0, notify)) => {
                 // Nobody may be waiting for it.
-                let _ = tell.send(());
+                let _ = notify.send(());
             }
             passed => {
                 if let Some((left, _)) = passed {

@@ -13,7 +13,7 @@ fn nothing_is_limited_unless_it_is_said() {
 }
 
 #[test]
-fn who_asks_too_often_is_told_when_to_come_back() {
+fn who_sends_too_often_learns_when_to_come_back() {
     let node = TestNode::start_with(|config| {
         config.limits.requests_per_second = 1;
         config.limits.burst = Some(3);
@@ -28,15 +28,15 @@ fn who_asks_too_often_is_told_when_to_come_back() {
             "{state}"
         );
     }
-    let refused = node.put("a", "v");
-    let problem = refused.expect_problem(429, "rate-limited");
-    assert_eq!(refused.headers["retry-after"], "1");
+    let rejected = node.put("a", "v");
+    let problem = rejected.expect_problem(429, "rate-limited");
+    assert_eq!(rejected.headers["retry-after"], "1");
     assert!(
         problem["retry_after_ms"]
             .as_u64()
             .is_some_and(|wait| wait <= 1000)
     );
-    assert!(refused.headers["ratelimit"].starts_with("\"requests\";r=0;t="));
+    assert!(rejected.headers["ratelimit"].starts_with("\"requests\";r=0;t="));
     // Probes are not clients.
     for _ in 0..20 {
         assert_eq!(node.get("/readyz").status, 200);

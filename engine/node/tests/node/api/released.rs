@@ -7,7 +7,7 @@ use holdfast_node::{
         EngineConfig, HttpSection, LedgerSection, LimitsSection, ModelsSection, NodeConfig,
         TlsSection,
     },
-    etcd_flags::{Asked, Settings, members},
+    etcd_flags::{Invocation, Settings, members},
 };
 use std::{panic::UnwindSafe, path::Path, time::Duration};
 
@@ -61,7 +61,7 @@ fn a_released_struct_keeps_its_keys_and_rejects_newer_ones() {
 #[test]
 fn etcd_flags_yield_a_released_struct_unless_they_need_a_newer_key() {
     let settings = |flag: &str| {
-        let Ok(Asked::Run(flags)) = Asked::read(&[flag.to_owned()], &[]) else {
+        let Ok(Invocation::Run(flags)) = Invocation::read(&[flag.to_owned()], &[]) else {
             panic!("{flag} is rejected");
         };
         let mut config = Settings::of(&flags, &[])?.config;

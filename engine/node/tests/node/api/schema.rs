@@ -24,8 +24,8 @@ impl<'a> Schemas<'a> {
             return Ok(());
         }
         let keywords = object(schema)?;
-        for (keyword, said) in keywords {
-            self.keyword(keywords, keyword, said, value)
+        for (keyword, argument) in keywords {
+            self.keyword(keywords, keyword, argument, value)
                 .map_err(|error| format!("{keyword}: {error}"))?;
         }
         Ok(())
@@ -35,45 +35,47 @@ impl<'a> Schemas<'a> {
         &self,
         schema: &Map<String, Value>,
         keyword: &str,
-        said: &Value,
+        argument: &Value,
         value: &Value,
     ) -> Result<(), String> {
         match keyword {
             "description" | "default" | "contentEncoding" | "format" => expect(
-                keyword == "default" || said.is_string(),
+                keyword == "default" || argument.is_string(),
                 "it must be a text",
             ),
-            "$ref" => self.check(self.resolve(text(said)?)?, value),
+            "$ref" => self.check(self.resolve(text(argument)?)?, value),
             "type" => {
-                let one = std::slice::from_ref(said);
-                let types = said.as_array().map_or(one, Vec::as_slice);
-                let fitting: Result<Vec<bool>, String> =
-                    types.iter().map(|one| is_type(text(one)?, value)).collect();
+                let single = std::slice::from_ref(argument);
+                let types = argument.as_array().map_or(single, Vec::as_slice);
+                let fitting: Result<Vec<bool>, String> = types
+                    .iter()
+                    .map(|single| is_type(text(single)?, value))
+                    .collect();
                 let is_one = fitting?.contains(&true);
-                expect(is_one, &format!("{value} is no {said}"))
+                expect(is_one, &format!("{value} is no {argument}"))
             }
-            "const" => expect(said == value, &format!("{value} is not {said}")),
+            "const" => expect(argument == value, &format!("{value} is not {argument}")),
             "enum" => {
-                let is_one = array(said)?.contains(value);
-                expect(is_one, &format!("{value} is none of {said}"))
+                let is_one = array(argument)?.contains(value);
+                expect(is_one, &format!("{value} is none of {argument}"))
             }
             "minimum" | "maximum" => {
-                let (Some(bound), Some(number)) = (said.as_f64(), value.as_f64()) else {
-                    return expect(said.is_number(), "it must be a number");
+                let (Some(bound), Some(number)) = (argument.as_f64(), value.as_f64()) else {
+                    return expect(argument.is_number(), "it must be a number");
                 };
                 let is_within = if keyword == "minimum" {
                     number >= bound
                 } else {
                     number <= bound
                 };
-                expect(is_within, &format!("{value} is beyond {said}"))
+                expect(is_within, &format!("{value} is beyond {argument}"))
             }
-            "pattern" => pattern(text(said)?, value),
+            "pattern" => pattern(text(argument)?, value),
             "required" => {
                 let Value::Object(members) = value else {
                     return Ok(());
                 };
-                let missing = array(said)?
+                let missing = array(argument)?
                     .iter()
                     .find(|name| name.as_str().is_none_or(|name| !members.contains_key(name)));
                 expect(
@@ -82,7 +84,7 @@ impl<'a> Schemas<'a> {
                 )
             }
             "properties" => {
-                for (name, schema) in object(said)? {
+                for (name, schema) in object(argument)? {
                     if let Some(member) = value.get(name) {
                         self.check(schema, member)
                             .map_err(|error| format!("{name}: {error}"))?;
@@ -90,30 +92,33 @@ impl<'a> Schemas<'a> {
                 }
                 Ok(())
             }
-            "additionalProperties" => self.additional(schema, said, value),
+            "additionalProperties" => self.additional(schema, argument, value),
             "uniqueItems" => {
                 let items = value.as_array().map_or(&[][..], Vec::as_slice);
                 let is_unique = (0..items.len()).all(|at| !items[..at].contains(&items[at]));
-                expect(is_unique || said != true, "an item stands twice")
+                expect(is_unique || argument != true, "an item stands twice")
             }
             "minItems" | "maxItems" => {
-                let (count, bound) = (value.as_array().map(|all| all.len() as u64), said.as_u64());
+                let (count, bound) = (
+                    value.as_array().map(|all| all.len() as u64),
+                    argument.as_u64(),
+                );
                 let is_within = count.is_none()
                     || if keyword == "minItems" {
                         count >= bound
                     } else {
                         count <= bound
                     };
-                expect(is_within, &format!("{value} is beyond {said} items"))
+                expect(is_within, &format!("{value} is beyond {argument} items"))
             }
             "items" => {
                 for item in value.as_array().into_iter().flatten() {
-                    self.check(said, item)?;
+                    self.check(argument, item)?;
                 }
                 Ok(())
             }
             "oneOf" | "anyOf" => {
-                let tried: Vec<_> = array(said)?
+                let tried: Vec<_> = array(argument)?
                     .iter()
                     .map(|schema| self.check(schema, value))
                     .collect();
@@ -132,7 +137,7 @@ impl<'a> Schemas<'a> {
     fn additional(
         &self,
         schema: &Map<String, Value>,
-        said: &Value,
+        argument: &Value,
         value: &Value,
     ) -> Result<(), String> {
         let described = schema.get("properties").and_then(Value::as_object);
@@ -140,7 +145,7 @@ impl<'a> Schemas<'a> {
             if described.is_some_and(|described| described.contains_key(name)) {
                 continue;
             }
-            match said {
+            match argument {
                 Value::Bool(false) => return Err(format!("`{name}` is not described")),
                 Value::Bool(true) => {}
                 schema => self.check(schema, member)?,

@@ -24,26 +24,26 @@ const SHORT: Duration = Duration::from_millis(300);
 
 /// A certificate of a node on this machine, signed by itself.
 struct Identity {
-    folder: TempDir,
+    directory: TempDir,
     cert: rcgen::Certificate,
 }
 
 impl Identity {
     fn new() -> Identity {
-        let folder = tempfile::tempdir().expect("a folder");
+        let directory = tempfile::tempdir().expect("a folder");
         let names = ["localhost", "127.0.0.1"].map(str::to_owned);
-        let made = rcgen::generate_simple_self_signed(names).expect("a certificate");
-        std::fs::write(folder.path().join("cert.pem"), made.cert.pem()).expect("written");
-        let key = made.signing_key.serialize_pem();
-        std::fs::write(folder.path().join("key.pem"), key).expect("written");
+        let generated = rcgen::generate_simple_self_signed(names).expect("a certificate");
+        std::fs::write(directory.path().join("cert.pem"), generated.cert.pem()).expect("written");
+        let key = generated.signing_key.serialize_pem();
+        std::fs::write(directory.path().join("key.pem"), key).expect("written");
         Identity {
-            folder,
-            cert: made.cert,
+            directory,
+            cert: generated.cert,
         }
     }
 
     fn file(&self, name: &str) -> std::path::PathBuf {
-        self.folder.path().join(name)
+        self.directory.path().join(name)
     }
 
     fn start(&self) -> TestNode {
@@ -54,7 +54,7 @@ impl Identity {
         });
         wait_for("a node that is ready", || {
             let mut stream = self.connect(node.address, b"http/1.1");
-            ask(&mut stream, "/readyz", "") == 200
+            send(&mut stream, "/readyz", "") == 200
         });
         node
     }
@@ -79,7 +79,7 @@ impl Identity {
     }
 }
 
-fn ask(stream: &mut (impl Read + Write), path: &str, headers: &str) -> u16 {
+fn send(stream: &mut (impl Read + Write), path: &str, headers: &str) -> u16 {
     let request =
         format!("GET {path} HTTP/1.1\r\nHost: 127.0.0.1:1\r\nConnection: close\r\n{headers}\r\n");
     stream.write_all(request.as_bytes()).expect("sent");
@@ -91,7 +91,7 @@ fn both_versions_of_http_are_spoken_inside_tls() {
     let identity = Identity::new();
     let node = identity.start();
     let mut stream = identity.connect(node.address, b"http/1.1");
-    assert_eq!(ask(&mut stream, "/v1/kv/keys/a", ""), 404);
+    assert_eq!(send(&mut stream, "/v1/kv/keys/a", ""), 404);
     assert_eq!(stream.conn.alpn_protocol(), Some(&b"http/1.1"[..]));
     let mut stream = identity.connect(node.address, b"h2");
     // The preface and an empty SETTINGS frame (RFC 9113, §3.4): the server's own comes back.
@@ -107,7 +107,7 @@ fn both_versions_of_http_are_spoken_inside_tls() {
     // The node's own origin is a secure one.
     let of = |origin: &str| {
         let mut stream = identity.connect(node.address, b"http/1.1");
-        ask(
+        send(
             &mut stream,
             "/v1/kv/keys/a",
             &format!("Origin: {origin}\r\n"),
@@ -140,16 +140,16 @@ fn whatever_is_no_tls_is_turned_away() {
         b"\0",
         b"",
     ] {
-        let answer = raw(node.address, bytes);
-        let answer = String::from_utf8_lossy(&answer);
+        let response = raw(node.address, bytes);
+        let response = String::from_utf8_lossy(&response);
         // Only HTTP is told why.
         let is_http = bytes.first().is_some_and(u8::is_ascii_uppercase);
         assert_eq!(
-            answer.starts_with("HTTP/1.1 400") && answer.contains("use an https://"),
+            response.starts_with("HTTP/1.1 400") && response.contains("use an https://"),
             is_http,
-            "{answer}"
+            "{response}"
         );
-        assert!(is_http || !answer.starts_with("HTTP"), "{answer}");
+        assert!(is_http || !response.starts_with("HTTP"), "{response}");
     }
     // One that says nothing is not waited for.
     let mut silent = connect(node.address);

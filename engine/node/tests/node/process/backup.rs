@@ -17,7 +17,7 @@ pub const SERVICES: [&str; 4] = [
 ];
 
 /// Reads something from each service.
-pub fn answers(node: &Engine) -> Vec<String> {
+pub fn query_services(node: &Engine) -> Vec<String> {
     let questions: [&[&str]; 6] = [
         &["kv", "export"],
         &["kv", "get", "a", "--revision", "2"],
@@ -26,14 +26,14 @@ pub fn answers(node: &Engine) -> Vec<String> {
         &["search", "query", "books", "river", "--json"],
         &["sql", "SELECT title FROM books ORDER BY title"],
     ];
-    let mut answers = questions.map(|question| node.out(question)).to_vec();
+    let mut outputs = questions.map(|question| node.out(question)).to_vec();
     // The answer of a search also says how long it took.
-    answers[4] = answers[4].matches("The long river").count().to_string();
-    answers
+    outputs[4] = outputs[4].matches("The long river").count().to_string();
+    outputs
 }
 
-pub fn fill(node: &Engine, folder: &tempfile::TempDir) {
-    let books = within(folder, "books.csv");
+pub fn fill(node: &Engine, directory: &tempfile::TempDir) {
+    let books = within(directory, "books.csv");
     fs::write(&books, "title,year\nThe long river,2001\nHills,1999\n").expect("written");
     let commands: [&[&str]; 8] = [
         &["kv", "put", "a", "first"],
@@ -59,24 +59,27 @@ pub fn fill(node: &Engine, folder: &tempfile::TempDir) {
 
 #[test]
 fn all_services_come_back_in_another_cluster_which_grows() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let (file, data) = (within(&folder, "all.backup"), within(&folder, "restored"));
+    let directory = tempfile::tempdir().expect("a folder");
+    let (file, data) = (
+        within(&directory, "all.backup"),
+        within(&directory, "restored"),
+    );
     // A blob is a file that is named by its SHA-256.
     let blob = "blobs/2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824";
-    let old = folder.path().join("old");
+    let old = directory.path().join("old");
     fs::create_dir_all(old.join("blobs")).expect("made");
     fs::write(old.join(blob), "hello").expect("written");
     let node = Engine::start_with(&old, &[ANY_PORTS, SERVICES].concat());
-    fill(&node, &folder);
-    let before = answers(&node);
+    fill(&node, &directory);
+    let before = query_services(&node);
     assert!(
         before[3].contains("500") && before[4] != "0" && before[5].contains("Hills"),
         "{before:?}"
     );
-    let told = node.out(&["backup", &file, "--blobs"]);
+    let output = node.out(&["backup", &file, "--blobs"]);
     assert!(
-        told.contains("tables, columns, ledger, search, blobs"),
-        "{told}"
+        output.contains("tables, columns, ledger, search, blobs"),
+        "{output}"
     );
     assert_eq!(
         fs::metadata(&file).expect("there").permissions().mode() & 0o077,
@@ -117,17 +120,17 @@ fn all_services_come_back_in_another_cluster_which_grows() {
         Engine::start_with(data, &[&own[..], &SERVICES, more].concat())
     };
     let first = start(Path::new(&data), "5", &peers[0], &[]);
-    assert_eq!(answers(&first), before);
+    assert_eq!(query_services(&first), before);
     let members = [
         "--peer",
         &format!("5={}", peers[0]),
         "--peer",
         &format!("6={}", peers[1]),
     ];
-    let second = start(&folder.path().join("second"), "6", &peers[1], &members);
+    let second = start(&directory.path().join("second"), "6", &peers[1], &members);
     first.out(&["cluster", "add", "6", &peers[1]]);
     second.out(&["status", "--ready"]);
-    assert_eq!(answers(&second), before);
+    assert_eq!(query_services(&second), before);
     assert!(
         second
             .out(&["cluster", "lead", "6", "--json"])
@@ -141,9 +144,9 @@ fn all_services_come_back_in_another_cluster_which_grows() {
 
 #[test]
 fn a_backup_that_cannot_be_used_changes_nothing() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let (file, data) = (within(&folder, "file"), within(&folder, "restored"));
-    let node = Engine::start(&folder.path().join("old"));
+    let directory = tempfile::tempdir().expect("a folder");
+    let (file, data) = (within(&directory, "file"), within(&directory, "restored"));
+    let node = Engine::start(&directory.path().join("old"));
     node.kv_out(&["put", "a", "1"]);
     fs::write(&file, "notes").expect("written");
     let (_, words) = run(&["backup", &file, "--endpoint", &node.address]);
@@ -185,7 +188,7 @@ fn a_backup_that_cannot_be_used_changes_nothing() {
         );
     }
     fs::write(&file, good).expect("written");
-    let (code, words) = run(&["restore", &file, "--data", &within(&folder, "old")]);
+    let (code, words) = run(&["restore", &file, "--data", &within(&directory, "old")]);
     assert!(code == Some(1) && words.contains("is not empty"), "{words}");
     assert_eq!(node.kv_out(&["get", "a"]), "1");
 
@@ -218,18 +221,18 @@ fn a_backup_that_cannot_be_used_changes_nothing() {
 }
 
 #[test]
-fn a_restore_names_the_cluster_id_and_keeps_the_folder_s_owner() {
+fn a_restore_names_the_cluster_id_and_keeps_the_directory_s_owner() {
     const OWNER: u32 = 4242;
-    let folder = tempfile::tempdir().expect("a folder");
-    let (file, data) = (within(&folder, "file"), within(&folder, "restored"));
+    let directory = tempfile::tempdir().expect("a folder");
+    let (file, data) = (within(&directory, "file"), within(&directory, "restored"));
     let arguments = [&ANY_PORTS[..], &["--set", "cluster.id=77"]].concat();
-    let node = Engine::start_with(&folder.path().join("old"), &arguments);
+    let node = Engine::start_with(&directory.path().join("old"), &arguments);
     node.out(&["kv", "put", "a", "1"]);
     node.out(&["backup", &file]);
     fs::create_dir(&data).expect("made");
     let is_root = chown(&data, Some(OWNER), Some(OWNER)).is_ok();
-    let told = succeed(Command::new(ENGINE).args(["restore", &file, "--data", &data]));
-    assert!(told.contains("--set cluster.id=77"), "{told}");
+    let output = succeed(Command::new(ENGINE).args(["restore", &file, "--data", &data]));
+    assert!(output.contains("--set cluster.id=77"), "{output}");
     let (code, words) = run(&["serve", "--check", "--data", &data]);
     assert!(
         code == Some(2) && words.contains("Start with cluster.id = 77"),
@@ -246,10 +249,10 @@ fn a_restore_names_the_cluster_id_and_keeps_the_folder_s_owner() {
 
 #[test]
 fn keys_are_exported_and_imported_as_they_are() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a folder");
     let (node, file) = (
-        Engine::start(&folder.path().join("data")),
-        within(&folder, "keys"),
+        Engine::start(&directory.path().join("data")),
+        within(&directory, "keys"),
     );
     let import = |bytes: &[u8]| {
         node.kv_out(&["delete", "", "--prefix"]);
@@ -262,33 +265,33 @@ fn keys_are_exported_and_imported_as_they_are() {
         .encode_utf16()
         .flat_map(u16::to_le_bytes)
         .collect();
-    let one = "{\"key\":\"a\",\"value\":\"1\"}\n";
-    for (given, expected) in [
+    let line = "{\"key\":\"a\",\"value\":\"1\"}\n";
+    for (input, expected) in [
         (ours.as_bytes(), ours),
         (format!("\u{feff}{}", ours.replace("}\n", "}\r\n\r\n")).as_bytes(), ours),
         (&wide, ours),
-        (br#"{"key":"a","value":"0"} {"value":1,"key":"a"}"#, one),
-        (br#"[{"key":"a","flags":0,"value":"MQ=="}]"#, one),
+        (br#"{"key":"a","value":"0"} {"value":1,"key":"a"}"#, line),
+        (br#"[{"key":"a","flags":0,"value":"MQ=="}]"#, line),
         (br#"[{"Key":"a","Flags":null,"Value":null}]"#, "{\"key\":\"a\",\"value\":\"\"}\n"),
-        (br#"{"header":{"revision":2},"kvs":[{"key":"YQ==","mod_revision":2,"value":"MQ=="}],"count":1}"#, one),
+        (br#"{"header":{"revision":2},"kvs":[{"key":"YQ==","mod_revision":2,"value":"MQ=="}],"count":1}"#, line),
     ] {
-        assert!(import(given).status.success());
+        assert!(import(input).status.success());
         assert_eq!(node.kv_out(&["export"]), expected);
     }
-    for wrong in [
+    for invalid in [
         r#"{"key":"b"}"#,
         r#"{"key":"","value":""}"#,
         "b=2",
         r#"{"key":"b","value_base64":"*"}"#,
     ] {
-        let refused = import(format!("{one}{wrong}").as_bytes());
+        let rejected = import(format!("{line}{invalid}").as_bytes());
         assert!(
-            String::from_utf8_lossy(&refused.stderr).contains("line 2"),
-            "{refused:?}"
+            String::from_utf8_lossy(&rejected.stderr).contains("line 2"),
+            "{rejected:?}"
         );
         assert_eq!(node.kv_out(&["export"]), "");
     }
-    let large = format!(r#"{one}{{"key":"b","value":"{}"}}"#, "x".repeat(2 << 20));
+    let large = format!(r#"{line}{{"key":"b","value":"{}"}}"#, "x".repeat(2 << 20));
     assert!(
         String::from_utf8_lossy(&import(large.as_bytes()).stderr).contains("cannot write key `b`")
     );

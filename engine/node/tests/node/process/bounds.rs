@@ -5,10 +5,10 @@ use std::{fmt::Write, fs};
 
 pub fn import(
     node: &Engine,
-    folder: &tempfile::TempDir,
+    directory: &tempfile::TempDir,
     pairs: impl Iterator<Item = (String, String)>,
 ) {
-    let (file, mut lines) = (within(folder, "keys"), String::new());
+    let (file, mut lines) = (within(directory, "keys"), String::new());
     for (key, value) in pairs {
         writeln!(lines, r#"{{"key":"{key}","value":"{value}"}}"#).expect("it is a string");
     }
@@ -18,18 +18,18 @@ pub fn import(
 
 #[test]
 fn a_key_that_is_rewritten_keeps_a_bounded_history() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let node = Engine::start(&folder.path().join("data"));
+    let directory = tempfile::tempdir().expect("a folder");
+    let node = Engine::start(&directory.path().join("data"));
     import(
         &node,
-        &folder,
+        &directory,
         (0..500).map(|n| ("state".to_owned(), format!("{n:50000}{n:50000}"))),
     );
-    let most = f64::from(32 << 20);
+    let limit = f64::from(32 << 20);
     wait_for("a compaction", || {
-        node.metric("holdfast_kv_history_bytes") <= most
+        node.metric("holdfast_kv_history_bytes") <= limit
     });
-    assert!(node.metric("holdfast_kv_history_bytes") > most * 0.8);
+    assert!(node.metric("holdfast_kv_history_bytes") > limit * 0.8);
     assert!(
         !node
             .kv(&["get", "state", "--revision", "2"])
@@ -44,22 +44,22 @@ fn a_key_that_is_rewritten_keeps_a_bounded_history() {
 
 #[test]
 fn a_full_store_has_two_ways_out() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let file = within(&folder, "node.toml");
+    let directory = tempfile::tempdir().expect("a folder");
+    let file = within(&directory, "node.toml");
     fs::write(&file, "[kv]\nquota_bytes = \"10kB\"\n").expect("written");
     let node = Engine::start_with(
-        &folder.path().join("data"),
+        &directory.path().join("data"),
         &[&ANY_PORTS[..], &["--config", &file]].concat(),
     );
     node.out(&["kv", "put", "a", &"x".repeat(8_000)]);
     assert_eq!(node.alarms(), ["quota-near"]);
     let fill = || node.kv_out(&["put", "b", &"x".repeat(2_000)]);
     fill();
-    let refused = node.kv(&["put", "c", "1"]);
-    assert_eq!(refused.status.code(), Some(1));
+    let rejected = node.kv(&["put", "c", "1"]);
+    assert_eq!(rejected.status.code(), Some(1));
     assert!(
-        String::from_utf8_lossy(&refused.stderr).contains("raise kv.quota_bytes"),
-        "{refused:?}"
+        String::from_utf8_lossy(&rejected.stderr).contains("raise kv.quota_bytes"),
+        "{rejected:?}"
     );
     assert!(node.out(&["status"]).contains("alarm quota on node 1"));
     assert_eq!(node.metric("holdfast_alarm{name=\"quota\"}"), 1.0);
@@ -88,15 +88,15 @@ fn a_full_store_has_two_ways_out() {
 }
 
 #[test]
-fn a_large_prefix_is_deleted_in_pieces() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let node = Engine::start(&folder.path().join("data"));
-    let many = (0..100_001).map(|n| format!("old/{n:07}"));
+fn a_large_prefix_is_deleted_in_batches() {
+    let directory = tempfile::tempdir().expect("a folder");
+    let node = Engine::start(&directory.path().join("data"));
+    let old_keys = (0..100_001).map(|n| format!("old/{n:07}"));
     let long = (0..1_500).map(|n| format!("long/{n:04000}"));
-    let keys = many
+    let keys = old_keys
         .chain(long)
         .chain(["old".to_owned(), "old0".to_owned()]);
-    import(&node, &folder, keys.map(|key| (key, String::new())));
+    import(&node, &directory, keys.map(|key| (key, String::new())));
     assert!(
         node.out(&["kv", "del", "old/", "--prefix"])
             .starts_with("deleted 100001,")
@@ -110,18 +110,18 @@ fn a_large_prefix_is_deleted_in_pieces() {
 
 #[test]
 fn an_import_keeps_within_lower_limits() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a folder");
     let limits = [
         "--set=limits.command_bytes=128KiB",
         "--set=limits.value_bytes=64KiB",
     ];
     let node = Engine::start_with(
-        &folder.path().join("data"),
+        &directory.path().join("data"),
         &[&ANY_PORTS[..], &limits].concat(),
     );
     import(
         &node,
-        &folder,
+        &directory,
         (0..2_000).map(|n| (format!("{n:04}"), format!("{n:500}"))),
     );
     assert_eq!(node.status()["keys"], 2_000);
@@ -129,10 +129,10 @@ fn an_import_keeps_within_lower_limits() {
 
 #[test]
 fn an_export_of_etcd_without_values_is_imported_only_on_request() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a folder");
     let (node, file) = (
-        Engine::start(&folder.path().join("data")),
-        within(&folder, "keys"),
+        Engine::start(&directory.path().join("data")),
+        within(&directory, "keys"),
     );
     node.kv_out(&["put", "a", "1"]);
     fs::write(
@@ -140,10 +140,10 @@ fn an_export_of_etcd_without_values_is_imported_only_on_request() {
         r#"{"header":{},"kvs":[{"key":"YQ=="},{"key":"Yg=="}]}"#,
     )
     .expect("written");
-    let refused = node.kv(&["import", &file]);
+    let rejected = node.kv(&["import", &file]);
     assert!(
-        String::from_utf8_lossy(&refused.stderr).contains("--keys-only"),
-        "{refused:?}"
+        String::from_utf8_lossy(&rejected.stderr).contains("--keys-only"),
+        "{rejected:?}"
     );
     assert_eq!(node.kv_out(&["get", "", "--prefix"]), "a\t1\n");
     node.kv_out(&["import", &file, "--empty-values"]);

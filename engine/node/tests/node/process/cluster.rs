@@ -13,18 +13,18 @@ use std::{
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A configuration file for each of `count` nodes; `rest` is said to all of them.
-pub fn write_files(folder: &Path, count: usize, rest: &str) -> Vec<PathBuf> {
+pub fn write_files(directory: &Path, count: usize, rest: &str) -> Vec<PathBuf> {
     let ports = free_ports(2 * count);
     let peers: Vec<String> = (0..count)
         .map(|at| format!("{} = \"127.0.0.1:{}\"", at + 1, ports[at]))
         .collect();
     let file = |at: usize| {
-        let file = folder.join(format!("node-{}.toml", at + 1));
+        let file = directory.join(format!("node-{}.toml", at + 1));
         let text = format!(
             "[node]\nid = {}\ndata = {:?}\nlisten = \"127.0.0.1:{}\"\npeer_listen = \"127.0.0.1:{}\"\n\
              [cluster]\nname = \"demo\"\n[cluster.peers]\n{}\n{rest}",
             at + 1,
-            folder.join(format!("data-{}", at + 1)),
+            directory.join(format!("data-{}", at + 1)),
             ports[count + at],
             ports[at],
             peers.join("\n"),
@@ -45,13 +45,16 @@ fn leader(node: &Engine) -> Option<u64> {
 }
 
 #[track_caller]
-fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+fn wait_for<T>(description: &str, mut poll: impl FnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + TIMEOUT;
     loop {
-        if let Some(found) = look() {
+        if let Some(found) = poll() {
             return found;
         }
-        assert!(Instant::now() < deadline, "waited {TIMEOUT:?} for {what}");
+        assert!(
+            Instant::now() < deadline,
+            "waited {TIMEOUT:?} for {description}"
+        );
         std::thread::sleep(Duration::from_millis(20));
     }
 }
@@ -60,9 +63,9 @@ fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
 /// first, which here would take them longer than anybody waits.
 #[test]
 fn a_cluster_of_three_files_goes_on_when_its_leader_is_stopped() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a folder");
     let raft = "[raft]\nelection_timeout = \"4s\"\nheartbeat_interval = \"100ms\"\n";
-    let files = write_files(folder.path(), 3, raft);
+    let files = write_files(directory.path(), 3, raft);
     let mut nodes = start(&files);
     nodes[0].kv_out(&["put", "a", "1", "--timeout", "60s"]);
     for node in &nodes {
@@ -99,33 +102,35 @@ fn put(node: &Engine, key: &str) -> String {
         "PUT /v1/kv/keys/{key} HTTP/1.1\r\nHost: n\r\nConnection: close\r\nContent-Length: 1\r\n\r\nv"
     );
     stream.write_all(head.as_bytes()).expect("sent");
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).expect("text");
-    answer
+    let mut response = String::new();
+    stream.read_to_string(&mut response).expect("text");
+    response
 }
 
 /// A leader that has lost its only follower takes a command and cannot know what will become of it.
 #[test]
-fn an_outcome_that_nobody_knows_is_told_as_unknown() {
-    let folder = tempfile::tempdir().expect("a folder");
+fn an_outcome_that_nobody_knows_is_reported_as_unknown() {
+    let directory = tempfile::tempdir().expect("a folder");
     let rest = "[raft]\nelection_timeout = \"5s\"\nheartbeat_interval = \"100ms\"\n\
                 [limits]\nrequest_timeout = \"300ms\"\n";
-    let files = write_files(folder.path(), 2, rest);
+    let files = write_files(directory.path(), 2, rest);
     let mut nodes = start(&files);
     nodes[0].kv_out(&["put", "a", "1", "--timeout", "60s"]);
     let leads = wait_for("a leader", || leader(&nodes[0])) as usize - 1;
     nodes.remove(1 - leads).kill();
-    let alone = &nodes[0];
-    let answer = put(alone, "b");
+    let survivor = &nodes[0];
+    let response = put(survivor, "b");
     assert!(
-        answer.starts_with("HTTP/1.1 504 ") && answer.contains("problem:outcome-unknown"),
-        "{answer}"
+        response.starts_with("HTTP/1.1 504 ") && response.contains("problem:outcome-unknown"),
+        "{response}"
     );
-    let unknown = alone.kv(&["put", "c", "1", "--timeout", "1s"]);
+    let unknown = survivor.kv(&["put", "c", "1", "--timeout", "1s"]);
     assert_eq!(unknown.status.code(), Some(4), "{unknown:?}");
     // It leads nobody, and finds that out.
     wait_for("a node without a leader", || {
-        put(alone, "d").starts_with("HTTP/1.1 503 ").then_some(())
+        put(survivor, "d")
+            .starts_with("HTTP/1.1 503 ")
+            .then_some(())
     });
     // With the other, everything goes on.
     nodes.insert(1 - leads, Engine::start_file(&files[1 - leads]));

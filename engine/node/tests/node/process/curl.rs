@@ -37,8 +37,8 @@ fn curl_is_a_client() {
     if holdfast_fixtures::left_out() {
         return;
     }
-    let folder = tempfile::tempdir().expect("a folder");
-    let engine = Engine::start(folder.path());
+    let directory = tempfile::tempdir().expect("a folder");
+    let engine = Engine::start(directory.path());
     let Some(curl) = Curl::find(&engine) else {
         return skip("the test with a foreign client: there is no curl");
     };
@@ -74,7 +74,7 @@ fn curl_is_a_client() {
         "{lost}"
     );
     // A megabyte and more: curl asks first (Expect: 100-continue), and is told.
-    let big = folder.path().join("big");
+    let big = directory.path().join("big");
     std::fs::write(&big, vec![0; 3 << 20]).expect("written");
     let upload = [
         "--upload-file",
@@ -107,8 +107,8 @@ fn curl_is_a_client_over_http2() {
     if holdfast_fixtures::left_out() {
         return;
     }
-    let folder = tempfile::tempdir().expect("a folder");
-    let engine = Engine::start(folder.path());
+    let directory = tempfile::tempdir().expect("a folder");
+    let engine = Engine::start(directory.path());
     let Some(curl) = Curl::find(&engine) else {
         return skip("the test with a foreign HTTP/2 client: there is no curl");
     };

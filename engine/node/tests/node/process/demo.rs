@@ -22,12 +22,12 @@ pub fn demo(port: u16, temporary: &Path) -> Command {
 }
 
 /// Runs lines of a shell in which `engine` is the binary.
-fn shell(script: &str, folder: &Path) -> String {
+fn shell(script: &str, directory: &Path) -> String {
     let script = format!("engine() {{ {ENGINE} \"$@\"; }}\n{script}");
     let mut bash = Command::new("bash");
     let output = bash
         .args(["-e", "-c", &script])
-        .current_dir(folder)
+        .current_dir(directory)
         .output();
     let output = output.expect("there is bash");
     assert!(output.status.success(), "{script}\n{output:?}");
@@ -35,7 +35,7 @@ fn shell(script: &str, folder: &Path) -> String {
 }
 
 #[test]
-fn the_story_is_told_its_commands_work_and_nothing_is_left() {
+fn the_story_is_printed_its_commands_work_and_nothing_is_left() {
     let [temporary, own] = [(); 2].map(|()| tempfile::tempdir().expect("a folder"));
     let (port, browser) = (free_ports(7)[0], own.path().join("browser"));
     std::fs::write(&browser, "#!/bin/sh\necho \"$1\" > \"$0.url\"\n").expect("written");
@@ -56,7 +56,7 @@ fn the_story_is_told_its_commands_work_and_nothing_is_left() {
 
     // The page shows the same story, but for times, ports and the node that leads.
     let page = include_str!("../../../demo/README.md");
-    let told = lines.join("\n");
+    let transcript = lines.join("\n");
     for topic in [
         "models ",
         "invoices ",
@@ -69,9 +69,9 @@ fn the_story_is_told_its_commands_work_and_nothing_is_left() {
             .lines()
             .find_map(|line| line.split_once(&format!(" s  {topic}")));
         let (_, written) = written.expect("the page has it");
-        assert!(told.contains(written), "{written} in {told}");
+        assert!(transcript.contains(written), "{written} in {transcript}");
     }
-    assert!(told.contains("the leader, is killed"), "{told}");
+    assert!(transcript.contains("the leader, is killed"), "{transcript}");
 
     let is_command = |line: &&String| line.starts_with("  engine") || line.starts_with("  export");
     let invited = Vec::from_iter(lines.iter().filter(is_command).map(String::as_str));
@@ -81,14 +81,14 @@ fn the_story_is_told_its_commands_work_and_nothing_is_left() {
         invited.join("\n"),
         written.expect("it has commands")
     );
-    let answers = shell(&script, own.path());
+    let results = shell(&script, own.path());
     for expected in [
         "Clip-on reading *lamp*",
         "income:sales:EUR",
         "The packer has seen",
         "lava-lamp",
     ] {
-        assert!(answers.contains(expected), "{expected} in {answers}");
+        assert!(results.contains(expected), "{expected} in {results}");
     }
     // Both verbs work in every service, and a contradiction fails also if nobody reads of it.
     let endpoint = format!("export HOLDFAST_ENDPOINT=127.0.0.1:{port}");
@@ -97,12 +97,12 @@ fn the_story_is_told_its_commands_work_and_nothing_is_left() {
         engine ledger book odd --debit assets:cash:EUR=5 --credit income:sales:EUR=5 2>&1 || true
         engine ledger reverse invoice:order-6:1
         engine invoices prove order-6 2>&1 | true; echo \"code ${PIPESTATUS[0]}\"";
-    let answers = shell(&format!("{endpoint}\n{script}"), own.path());
+    let results = shell(&format!("{endpoint}\n{script}"), own.path());
     assert!(
-        answers.contains("`assets:cash:EUR` is in ledger 1, `income:sales:EUR` is in ledger 978"),
-        "{answers}"
+        results.contains("`assets:cash:EUR` is in ledger 1, `income:sales:EUR` is in ledger 978"),
+        "{results}"
     );
-    assert!(answers.ends_with("code 1\n"), "{answers}");
+    assert!(results.ends_with("code 1\n"), "{results}");
     let opened = std::fs::read_to_string(browser.with_extension("url"));
     assert_eq!(
         opened.expect("a browser ran"),
@@ -130,23 +130,23 @@ impl Drop for Stopped {
 fn a_port_that_is_taken_is_named() {
     let (temporary, first) = (tempfile::tempdir().expect("a folder"), free_ports(7)[0]);
     for port in [first + 1, first + 6] {
-        let _taken = TcpListener::bind(("127.0.0.1", port)).expect("it is free");
+        let _occupied = TcpListener::bind(("127.0.0.1", port)).expect("it is free");
         let output = demo(first, temporary.path()).output().expect("it runs");
-        let told = String::from_utf8_lossy(&output.stderr);
-        assert_eq!(output.status.code(), Some(2), "{told}");
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(2), "{stderr}");
         assert!(
-            told.contains(&format!("port {port}")) && told.contains("--port"),
-            "{told}"
+            stderr.contains(&format!("port {port}")) && stderr.contains("--port"),
+            "{stderr}"
         );
     }
 }
 
 #[test]
 fn the_audit_sees_a_sale_that_is_there_twice() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let engine = Engine::start_with(folder.path(), &["--set", "ledger.enabled=true"]);
+    let directory = tempfile::tempdir().expect("a folder");
+    let engine = Engine::start_with(directory.path(), &["--set", "ledger.enabled=true"]);
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-    let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
+    let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
     runtime.block_on(Box::pin(async {
         let listener = host.network.listen(([127, 0, 0, 1], 0).into()).await;
         let site = serve_site(&host, listener.expect("a port"));
@@ -165,7 +165,7 @@ fn the_audit_sees_a_sale_that_is_there_twice() {
         let twice = "INSERT INTO sales SELECT * FROM sales LIMIT 1";
         shell(
             &format!("engine sql --endpoint {} '{twice}'", engine.address),
-            folder.path(),
+            directory.path(),
         );
         let fault = shop.audit().await;
         assert!(

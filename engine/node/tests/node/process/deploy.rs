@@ -14,15 +14,15 @@ use std::{
 };
 
 fn deployed(name: &str) -> String {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy");
-    fs::read_to_string(folder.join(name)).expect("it is there")
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy");
+    fs::read_to_string(directory.join(name)).expect("it is there")
 }
 
 #[test]
 fn the_dashboard_asks_for_metrics_that_there_are() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a folder");
     let (page, dashboard) = (
-        Engine::start(folder.path()).metrics(),
+        Engine::start(directory.path()).metrics(),
         deployed("dashboard.json"),
     );
     serde_json::from_str::<serde_json::Value>(&dashboard).expect("JSON");
@@ -39,7 +39,7 @@ fn the_dashboard_asks_for_metrics_that_there_are() {
 
 #[test]
 fn the_container_s_command_and_variables_are_taken() {
-    let (file, folder) = (
+    let (file, directory) = (
         deployed("Containerfile"),
         tempfile::tempdir().expect("a folder"),
     );
@@ -50,18 +50,20 @@ fn the_container_s_command_and_variables_are_taken() {
     };
     let arguments: Vec<String> =
         serde_json::from_str(line("CMD ")).expect("the form without a shell");
-    let variables = line("ENV ").replace("=/data", &format!("={}", within(&folder, "data")));
+    let variables = line("ENV ").replace("=/data", &format!("={}", within(&directory, "data")));
     let mut command = Command::new(ENGINE);
-    command
-        .args(arguments)
-        .arg("--check")
-        .envs(variables.split(' ').filter_map(|one| one.split_once('=')));
+    command.args(arguments).arg("--check").envs(
+        variables
+            .split(' ')
+            .filter_map(|variable| variable.split_once('=')),
+    );
     assert!(
         !command.output().expect("it runs").status.success(),
         "it is open to nobody by default"
     );
     assert!(
-        succeed(command.env("HOLDFAST_NODE__INSECURE", "true")).contains(&within(&folder, "data"))
+        succeed(command.env("HOLDFAST_NODE__INSECURE", "true"))
+            .contains(&within(&directory, "data"))
     );
 }
 

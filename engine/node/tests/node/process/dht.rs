@@ -9,9 +9,9 @@ use std::{
 };
 
 /// A node that is one of the DHT and knows of `bootstrap`.
-fn start(folder: &Path, listen: &str, bootstrap: Option<&str>) -> Engine {
-    let file = folder.join("engine.toml");
-    let data = folder.join("data").display().to_string();
+fn start(directory: &Path, listen: &str, bootstrap: Option<&str>) -> Engine {
+    let file = directory.join("engine.toml");
+    let data = directory.join("data").display().to_string();
     let bootstrap: Vec<&str> = bootstrap.into_iter().collect();
     let text = format!(
         "[node]\ndata = {data:?}\nlisten = \"127.0.0.1:0\"\npeer_listen = \"127.0.0.1:0\"\n\
@@ -42,11 +42,11 @@ fn status(engine: &Engine) -> Value {
 
 #[test]
 fn two_servers_find_each_other_and_what_they_store() {
-    let folders = [(); 2].map(|()| tempfile::tempdir().expect("a folder"));
+    let directories = [(); 2].map(|()| tempfile::tempdir().expect("a folder"));
     let port = UdpSocket::bind("127.0.5.1:0").and_then(|socket| socket.local_addr());
     let address = port.expect("a free port").to_string();
-    let first = start(folders[0].path(), &address, None);
-    let second = start(folders[1].path(), "127.0.5.2:0", Some(&address));
+    let first = start(directories[0].path(), &address, None);
+    let second = start(directories[1].path(), "127.0.5.2:0", Some(&address));
     let id = status(&first)["id"].as_str().expect("an id").to_owned();
     while status(&first)["families"][0]["good"] != 1 || status(&second)["families"][0]["good"] != 1
     {
@@ -63,7 +63,7 @@ fn two_servers_find_each_other_and_what_they_store() {
     assert_eq!(out(&second, &["get", target]), "hello there\n");
     assert_eq!(out(&second, &["get", target, "--raw"]), "hello there");
     // Many at once take no longer than they must, and leave nothing behind that does.
-    let many: Vec<_> = (0..30)
+    let children: Vec<_> = (0..30)
         .map(|n| {
             let mut command = Command::new(ENGINE);
             let text = format!("item {n}");
@@ -71,12 +71,12 @@ fn two_servers_find_each_other_and_what_they_store() {
             command.stdout(Stdio::null()).spawn().expect("it runs")
         })
         .collect();
-    for mut put in many {
+    for mut put in children {
         assert!(put.wait().expect("it ends").success());
     }
 
     // The seed stays here; the number follows the one that is there.
-    let key = folders[0].path().join("seed");
+    let key = directories[0].path().join("seed");
     std::fs::write(&key, "07".repeat(32)).expect("written");
     let key = key.to_str().expect("a path");
     let signed = |text: &str| out(&first, &["put", text, "--key-file", key, "--salt", "s"]);
@@ -110,31 +110,31 @@ fn two_servers_find_each_other_and_what_they_store() {
 
 #[test]
 fn what_nobody_else_has_taken_is_said() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let alone = start(folder.path(), "127.0.5.3:0", None);
-    let blob = folder.path().join("blob");
+    let directory = tempfile::tempdir().expect("a folder");
+    let isolated = start(directory.path(), "127.0.5.3:0", None);
+    let blob = directory.path().join("blob");
     let blob = blob.to_str().expect("a path");
     std::fs::write(blob, "a few bytes").expect("written");
-    let put = dht(&alone, &["blob", "put", blob]);
-    let said = String::from_utf8_lossy(&put.stderr);
+    let put = dht(&isolated, &["blob", "put", blob]);
+    let stderr = String::from_utf8_lossy(&put.stderr);
     assert_eq!(put.status.code(), Some(1), "{put:?}");
-    assert!(said.contains("no DHT node accepted"), "{said}");
+    assert!(stderr.contains("no DHT node accepted"), "{stderr}");
     std::fs::write(blob, [7; 1_001]).expect("written");
-    let put = dht(&alone, &["blob", "put", blob]);
-    let said = String::from_utf8_lossy(&put.stderr);
-    assert!(said.contains("blobs.blob_bytes"), "{said}");
+    let put = dht(&isolated, &["blob", "put", blob]);
+    let stderr = String::from_utf8_lossy(&put.stderr);
+    assert!(stderr.contains("blobs.blob_bytes"), "{stderr}");
 }
 
 #[test]
 fn a_node_that_is_killed_soon_is_back_under_its_id() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let node = start(folder.path(), "127.0.5.4:0", None);
+    let directory = tempfile::tempdir().expect("a folder");
+    let node = start(directory.path(), "127.0.5.4:0", None);
     let id = status(&node)["id"].clone();
-    let table = folder.path().join("data/dht/node-0.dht");
+    let table = directory.path().join("data/dht/node-0.dht");
     while !table.exists() {
         std::thread::sleep(std::time::Duration::from_millis(20));
     }
     node.kill();
-    let node = start(folder.path(), "127.0.5.4:0", None);
+    let node = start(directory.path(), "127.0.5.4:0", None);
     assert_eq!(status(&node)["id"], id);
 }

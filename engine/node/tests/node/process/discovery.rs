@@ -23,8 +23,8 @@ struct Node<'a> {
 }
 
 impl Node<'_> {
-    fn write(&self, folder: &Path) -> PathBuf {
-        let data = folder.join(format!("data-{}", self.id));
+    fn write(&self, directory: &Path) -> PathBuf {
+        let data = directory.join(format!("data-{}", self.id));
         let bootstrap: Vec<&str> = self.bootstrap.into_iter().collect();
         let text = format!(
             "[node]\nid = {}\ndata = {data:?}\nlisten = \"127.0.0.1:0\"\npeer_listen = \"127.0.0.1:{}\"\n\
@@ -33,7 +33,7 @@ impl Node<'_> {
              [discovery]\ninterval = \"1s\"\npatience = \"20s\"\n{}\n",
             self.id, self.peer_port, self.peers, self.dht, self.discovery
         );
-        let file = folder.join(format!("node-{}.toml", self.id));
+        let file = directory.join(format!("node-{}.toml", self.id));
         std::fs::write(&file, text).expect("written");
         file
     }
@@ -52,11 +52,11 @@ fn peer_of(shown: &Value, node: u64) -> Option<&str> {
 }
 
 /// Makes the key of a cluster. Returns the file with its secret, and the public key.
-fn cluster_key(folder: &Path) -> (String, String) {
-    let secret = folder.join("cluster.key").display().to_string();
+fn cluster_key(directory: &Path) -> (String, String) {
+    let secret = directory.join("cluster.key").display().to_string();
     let mut command = Command::new(ENGINE);
-    let made = command.args(["dht", "cluster", "key", &secret]).output();
-    let key = String::from_utf8(made.expect("it runs").stdout).expect("text");
+    let generated = command.args(["dht", "cluster", "key", &secret]).output();
+    let key = String::from_utf8(generated.expect("it runs").stdout).expect("text");
     let key = key.trim().to_owned();
     assert_eq!(key.len(), 64, "{key}");
     (secret, key)
@@ -72,9 +72,9 @@ fn hosts<const N: usize>(network: u8) -> [String; N] {
 
 #[test]
 fn a_node_finds_its_cluster_by_a_key_and_is_found_where_it_moves_to() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let folder = folder.path();
-    let (secret, key) = cluster_key(folder);
+    let directory = tempfile::tempdir().expect("a folder");
+    let directory = directory.path();
+    let (secret, key) = cluster_key(directory);
     let (code, error) = run(&["dht", "cluster", "key", &secret]);
     assert_eq!(code, Some(1), "a secret is not written over: {error}");
 
@@ -85,7 +85,7 @@ fn a_node_finds_its_cluster_by_a_key_and_is_found_where_it_moves_to() {
     let peers = format!("[cluster.peers]\n{}", peers.join("\n"));
     let dht: [String; 4] = hosts(9);
     let writes = format!("key_file = {secret:?}");
-    let told = |id: usize| Node {
+    let node_config = |id: usize| Node {
         id: id as u64,
         peer_port: ports[id - 1],
         dht: &dht[id - 1],
@@ -93,16 +93,16 @@ fn a_node_finds_its_cluster_by_a_key_and_is_found_where_it_moves_to() {
         peers: &peers,
         discovery: &writes,
     };
-    let one = Engine::start_file(&told(1).write(folder));
-    let two = Engine::start_file(&told(2).write(folder));
+    let first = Engine::start_file(&node_config(1).write(directory));
+    let two = Engine::start_file(&node_config(2).write(directory));
     let is_client_of = |shown: &Value, at: usize, engine: &Engine| {
         shown["members"][at]["client"].as_str() == Some(&engine.address)
     };
     wait_for("both to have told where they are", || {
         let shown = show(&two.address, &[]);
-        is_client_of(&shown, 0, &one) && is_client_of(&shown, 1, &two)
+        is_client_of(&shown, 0, &first) && is_client_of(&shown, 1, &two)
     });
-    let by_key = show(&one.address, &["--key", &key, "--cluster-name", "demo"]);
+    let by_key = show(&first.address, &["--key", &key, "--cluster-name", "demo"]);
     assert_eq!(
         by_key["members"].as_array().map(Vec::len),
         Some(3),
@@ -114,10 +114,10 @@ fn a_node_finds_its_cluster_by_a_key_and_is_found_where_it_moves_to() {
     let three = Node {
         peers: "",
         discovery: &reads,
-        ..told(3)
+        ..node_config(3)
     };
-    let third = Engine::start_file(&three.write(folder));
-    one.kv_out(&["put", "a", "1", "--timeout", "60s"]);
+    let third = Engine::start_file(&three.write(directory));
+    first.kv_out(&["put", "a", "1", "--timeout", "60s"]);
     assert_eq!(third.kv_out(&["get", "a", "--timeout", "60s"]), "1");
     wait_for("the third to have the list", || {
         show(&third.address, &[])["sequence"].is_number()
@@ -130,14 +130,14 @@ fn a_node_finds_its_cluster_by_a_key_and_is_found_where_it_moves_to() {
         discovery: &reads.replace("key =", "patience = \"2s\"\nkey ="),
         ..three
     };
-    let file = outsider.write(folder);
+    let file = outsider.write(directory);
     let text = std::fs::read_to_string(&file).expect("there");
     std::fs::write(&file, text.replacen("patience = \"20s\"\n", "", 1)).expect("written");
     let file = file.display().to_string();
     let (code, error) = run(&["serve", "--config", &file, "--log", "error"]);
     assert_eq!(code, Some(1), "{error}");
     assert!(error.contains("1, 2, 3, but not this node, 4"), "{error}");
-    assert!(!folder.join("data-4").exists(), "nothing was made");
+    assert!(!directory.join("data-4").exists(), "nothing was made");
 
     // It moves. Its folder says who its members are, and where they were; it says where it is now.
     third.stop();
@@ -145,15 +145,15 @@ fn a_node_finds_its_cluster_by_a_key_and_is_found_where_it_moves_to() {
         peer_port: ports[3],
         dht: &dht[3],
         peers: "",
-        ..told(3)
+        ..node_config(3)
     };
-    let third = Engine::start_file(&moved.write(folder));
+    let third = Engine::start_file(&moved.write(directory));
     let address = format!("127.0.0.1:{}", ports[3]);
     wait_for("the second to hear where the third is", || {
         peer_of(&show(&two.address, &[]), 3) == Some(&address)
     });
     // Two and three are a quorum only if two reaches three there.
-    one.kill();
+    first.kill();
     two.kv_out(&["put", "a", "2", "--timeout", "60s"]);
     assert_eq!(third.kv_out(&["get", "a", "--timeout", "60s"]), "2");
     third.stop();
@@ -164,9 +164,9 @@ fn a_node_finds_its_cluster_by_a_key_and_is_found_where_it_moves_to() {
 /// with its data.
 #[test]
 fn a_member_that_was_added_later_finds_its_cluster_by_the_key() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let folder = folder.path();
-    let (secret, _) = cluster_key(folder);
+    let directory = tempfile::tempdir().expect("a folder");
+    let directory = directory.path();
+    let (secret, _) = cluster_key(directory);
     let ports = free_ports(2);
     let dht: [String; 3] = hosts(8);
     let writes = format!("key_file = {secret:?}");
@@ -180,7 +180,7 @@ fn a_member_that_was_added_later_finds_its_cluster_by_the_key() {
         discovery: &writes,
     };
     // Somebody else keeps the item.
-    let keeper = Node {
+    let storer = Node {
         id: 9,
         peer_port: 0,
         dht: &dht[2],
@@ -188,9 +188,9 @@ fn a_member_that_was_added_later_finds_its_cluster_by_the_key() {
         peers: "",
         discovery: "",
     };
-    let keeper = Engine::start_file(&keeper.write(folder));
-    let one = Engine::start_file(&first.write(folder));
-    one.kv_out(&["put", "a", "1", "--timeout", "60s"]);
+    let storer = Engine::start_file(&storer.write(directory));
+    let first_node = Engine::start_file(&first.write(directory));
+    first_node.kv_out(&["put", "a", "1", "--timeout", "60s"]);
     let second = format!("127.0.0.1:{}", ports[1]);
     let (code, error) = run(&[
         "cluster",
@@ -200,7 +200,7 @@ fn a_member_that_was_added_later_finds_its_cluster_by_the_key() {
         "--timeout",
         "1s",
         "--endpoint",
-        &one.address,
+        &first_node.address,
     ]);
     assert_eq!(code, Some(0), "{error}");
     let two = Node {
@@ -210,12 +210,12 @@ fn a_member_that_was_added_later_finds_its_cluster_by_the_key() {
         peers: "",
         ..first
     };
-    let file = two.write(folder);
+    let file = two.write(directory);
     for _ in 0..2 {
         let two = Engine::start_file(&file);
         assert_eq!(two.kv_out(&["get", "a", "--timeout", "60s"]), "1");
         two.stop();
     }
-    one.kill();
-    keeper.stop();
+    first_node.kill();
+    storer.stop();
 }

@@ -5,11 +5,11 @@ use std::{fs, io::Write, net::TcpStream, path::Path, process::Command};
 
 #[test]
 fn an_edit_after_a_cancelled_one_is_not_lost() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a folder");
     // The first sync after the mark appears removes it, and takes a second.
-    let (library, mark) = delayed_syncs(&folder, "if (!unlink(MARK)) sleep(1);");
+    let (library, mark) = delayed_syncs(&directory, "if (!unlink(MARK)) sleep(1);");
     let mut command = Command::new(ENGINE);
-    command.args(["serve", "--data", &within(&folder, "data")]);
+    command.args(["serve", "--data", &within(&directory, "data")]);
     command.args(ANY_PORTS).env("LD_PRELOAD", library);
     let node = Engine::spawn(command);
     let insert = |value: &str| format!(r#"{{"insert": {{"values": ["{value}"]}}}}"#);

@@ -8,18 +8,18 @@ use holdfast_fixtures::{free_ports, skip};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, date_time_ymd};
 use std::{fs, process::Command};
 
-const REFUSED: &str = "holdfast_peer_handshakes_failed_total";
+const HANDSHAKES_FAILED: &str = "holdfast_peer_handshakes_failed_total";
 
 /// The addresses of four nodes, and a folder for their files.
 struct Site {
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
     ports: Vec<u16>,
 }
 
 impl Site {
     fn new() -> Site {
         Site {
-            folder: tempfile::tempdir().expect("a folder"),
+            directory: tempfile::tempdir().expect("a folder"),
             ports: free_ports(8),
         }
     }
@@ -44,7 +44,7 @@ impl Site {
             "--id",
             &node.to_string(),
             "--data",
-            &within(&self.folder, &node.to_string()),
+            &within(&self.directory, &node.to_string()),
         ]);
         command.args([
             "--listen",
@@ -63,7 +63,10 @@ impl Site {
 
     /// Replaces a file in one step.
     fn write(&self, name: &str, text: &str) -> String {
-        let (draft, file) = (within(&self.folder, "draft"), within(&self.folder, name));
+        let (draft, file) = (
+            within(&self.directory, "draft"),
+            within(&self.directory, name),
+        );
         fs::write(&draft, text)
             .and_then(|()| fs::rename(draft, &file))
             .expect("written");
@@ -85,7 +88,7 @@ fn a_running_cluster_begins_to_encrypt_and_rejects_untrusted_peers() {
     let all = [1, 2, 3];
     let mut nodes = Vec::from(all.map(|node| site.start(node, &all, &[])));
     let load = Load::start(site.endpoints("", &all));
-    let key = within(&site.folder, "cluster.key");
+    let key = within(&site.directory, "cluster.key");
     succeed(Command::new(ENGINE).args(["cluster", "key", &key]));
     for required in [false, true] {
         let settings = [
@@ -103,16 +106,18 @@ fn a_running_cluster_begins_to_encrypt_and_rejects_untrusted_peers() {
 
     nodes.pop().expect("the third").stop();
     let other = site.write("other.key", "a-key-of-another-cluster-0123456789");
-    let refused_with = |settings: &[String]| {
-        let before = nodes[0].metric(REFUSED);
+    let rejected_with = |settings: &[String]| {
+        let before = nodes[0].metric(HANDSHAKES_FAILED);
         let outsider = site.start(3, &all, settings);
-        wait_for("a refusal", || nodes[0].metric(REFUSED) > before);
+        wait_for("a refusal", || nodes[0].metric(HANDSHAKES_FAILED) > before);
         assert_eq!(outsider.alarms(), ["no-leader"]);
         outsider
     };
-    drop(refused_with(&[]));
-    let outsider = refused_with(&[format!("peer_tls.cluster_key={other}")]);
-    wait_for("a failed handshake", || outsider.metric(REFUSED) > 0.0);
+    drop(rejected_with(&[]));
+    let outsider = rejected_with(&[format!("peer_tls.cluster_key={other}")]);
+    wait_for("a failed handshake", || {
+        outsider.metric(HANDSHAKES_FAILED) > 0.0
+    });
     outsider.signal("-TERM");
     // The caller checks the other key first, and either end may be the caller.
     let (_, log) = outsider.wait();
@@ -236,8 +241,8 @@ fn the_plainest_certificate_of_openssl_serves_clients_and_peers() {
     }
     let site = Site::new();
     let (cert, key) = (
-        within(&site.folder, "cert.pem"),
-        within(&site.folder, "key.pem"),
+        within(&site.directory, "cert.pem"),
+        within(&site.directory, "key.pem"),
     );
     let plain = [
         "req",
@@ -250,14 +255,14 @@ fn the_plainest_certificate_of_openssl_serves_clients_and_peers() {
         "-subj",
         "/CN=localhost",
     ];
-    let Ok(made) = Command::new("openssl")
+    let Ok(generated) = Command::new("openssl")
         .args(plain)
         .args(["-keyout", &key, "-out", &cert])
         .output()
     else {
         return skip("a certificate of openssl: there is no openssl");
     };
-    assert!(made.status.success(), "{made:?}");
+    assert!(generated.status.success(), "{generated:?}");
     let settings = [
         ("tls.cert", &cert),
         ("tls.key", &key),
@@ -299,10 +304,10 @@ fn the_plainest_certificate_of_openssl_serves_clients_and_peers() {
 }
 
 #[test]
-fn a_weak_cluster_key_is_refused() {
+fn a_weak_cluster_key_is_rejected() {
     let site = Site::new();
     let (data, key) = (
-        within(&site.folder, "data"),
+        within(&site.directory, "data"),
         site.write("key", "# ours\nsecret\n"),
     );
     let (code, words) = run(&[
@@ -348,7 +353,7 @@ fn the_end_of_any_authority_in_the_chain_or_the_roots_is_an_alarm() {
 }
 
 #[test]
-fn a_certificate_that_may_sign_others_is_refused_with_advice() {
+fn a_certificate_that_may_sign_others_is_rejected_with_advice() {
     let (site, root) = (Site::new(), authority("root"));
     let key = KeyPair::generate().expect("a key");
     let own = of_authority("node").signed_by(&key, &root).expect("signed");

@@ -67,13 +67,13 @@ impl Engine {
             .stderr(Stdio::piped());
         let mut child = command.spawn().expect("the binary starts");
         let mut log = BufReader::new(child.stderr.take().expect("piped"));
-        let mut told = String::new();
+        let mut output = String::new();
         let address = loop {
             let mut line = String::new();
             if log.read_line(&mut line).expect("a line") == 0 {
-                panic!("it ended before it served: {:?}\n{told}", child.wait());
+                panic!("it ended before it served: {:?}\n{output}", child.wait());
             }
-            told.push_str(&line);
+            output.push_str(&line);
             let event: Value = serde_json::from_str(&line).unwrap_or_default();
             if event["fields"]["message"] == "serving" {
                 let address = event["fields"]["clients"].as_str();
@@ -83,7 +83,7 @@ impl Engine {
         Engine {
             child,
             address,
-            log: Some(std::thread::spawn(move || told + &read_rest(log))),
+            log: Some(std::thread::spawn(move || output + &read_rest(log))),
         }
     }
 
@@ -156,8 +156,8 @@ impl Engine {
         let output = command.args(["--json", "--endpoint", &self.address, "status"]);
         let output = output.output().expect("the binary runs");
         assert!(output.status.success(), "{output:?}");
-        let told: Value = serde_json::from_slice(&output.stdout).expect("JSON");
-        told["status"].clone()
+        let status: Value = serde_json::from_slice(&output.stdout).expect("JSON");
+        status["status"].clone()
     }
 
     pub fn signal(&self, signal: &str) {
@@ -218,23 +218,26 @@ pub fn succeed(command: &mut Command) -> String {
 
 /// Waits until a condition holds, for up to a minute.
 #[track_caller]
-pub fn wait_for(what: &str, mut is_so: impl FnMut() -> bool) {
+pub fn wait_for(description: &str, mut is_so: impl FnMut() -> bool) {
     let began = Instant::now();
     while !is_so() {
-        assert!(began.elapsed().as_secs() < 60, "waited in vain for {what}");
+        assert!(
+            began.elapsed().as_secs() < 60,
+            "waited in vain for {description}"
+        );
         thread::sleep(Duration::from_millis(50));
     }
 }
 
 /// A path in a folder, as an argument.
-pub fn within(folder: &tempfile::TempDir, name: &str) -> String {
-    folder.path().join(name).display().to_string()
+pub fn within(directory: &tempfile::TempDir, name: &str) -> String {
+    directory.path().join(name).display().to_string()
 }
 
 /// Builds a library for `LD_PRELOAD` that runs a statement of C before each `fdatasync`. Returns its path, and the path that the
 /// statement knows as `MARK`.
-pub fn delayed_syncs(folder: &tempfile::TempDir, statement: &str) -> (String, String) {
-    let [source, library, mark] = ["slow.c", "slow.so", "slow"].map(|name| within(folder, name));
+pub fn delayed_syncs(directory: &tempfile::TempDir, statement: &str) -> (String, String) {
+    let [source, library, mark] = ["slow.c", "slow.so", "slow"].map(|name| within(directory, name));
     let text = format!(
         "#include <unistd.h>\nint fdatasync(int file) {{ {statement} return fsync(file); }}"
     );
@@ -267,7 +270,7 @@ pub fn run(arguments: &[&str]) -> (Option<i32>, String) {
 }
 
 /// A start that must fail: exit code and standard error.
-pub fn refused_start(data: &Path, arguments: &[&str]) -> (Option<i32>, String) {
+pub fn failed_start(data: &Path, arguments: &[&str]) -> (Option<i32>, String) {
     let data = data.to_str().expect("text");
     let ports = ["--listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0"];
     run(&[&["serve", "--data", data], &ports[..], arguments].concat())

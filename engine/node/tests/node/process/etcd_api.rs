@@ -2,7 +2,7 @@
 
 use super::{
     engine::{run, wait_for, within},
-    etcd_flags::{Member, READY, ask, call, etcd, url},
+    etcd_flags::{Member, READY, call, etcd, http_request, url},
 };
 use holdfast_fixtures::free_ports;
 use serde_json::{Value, json};
@@ -91,7 +91,7 @@ fn a_removed_member_serves_no_reads_and_ends_its_watches() {
     let status = call(ports[1], "maintenance/status", &json!({}));
     assert_eq!(status["dbSize"], "1");
     let urls = json!({"peerURLs": ["http://127.0.0.1:1", "http://127.0.0.1:2"]});
-    let (code, body) = ask(ports[0], "POST /v3/cluster/member/add", &urls.to_string());
+    let (code, body) = http_request(ports[0], "POST /v3/cluster/member/add", &urls.to_string());
     assert!(code == 400 && body.contains("only one peer URL"), "{body}");
 
     let create = json!({"create_request": {"key": "YQ=="}});
@@ -102,10 +102,13 @@ fn a_removed_member_serves_no_reads_and_ends_its_watches() {
 
     assert!(watch.any(|line| line.contains("server stopped")));
     let range = json!({"key": "YQ==", "serializable": true}).to_string();
-    assert_eq!(ask(ports[1], "POST /v3/kv/range", &range).0, 503);
-    assert_eq!(ask(ports[1], "POST /v3/watch", &create.to_string()).0, 503);
+    assert_eq!(http_request(ports[1], "POST /v3/kv/range", &range).0, 503);
+    assert_eq!(
+        http_request(ports[1], "POST /v3/watch", &create.to_string()).0,
+        503
+    );
     wait_for("the remaining member", || {
-        ask(ports[0], "POST /v3/kv/range", &range).0 == 200
+        http_request(ports[0], "POST /v3/kv/range", &range).0 == 200
     });
 }
 

@@ -25,11 +25,11 @@ pub(super) struct Member {
 }
 
 impl Member {
-    /// Starts a command in `folder`, and waits until it listens.
-    pub(super) fn start(folder: &TempDir, command: &mut Command) -> Member {
-        let log = tempfile::NamedTempFile::new_in(folder).and_then(|file| Ok(file.keep()?));
+    /// Starts a command in `directory`, and waits until it listens.
+    pub(super) fn start(directory: &TempDir, command: &mut Command) -> Member {
+        let log = tempfile::NamedTempFile::new_in(directory).and_then(|file| Ok(file.keep()?));
         let (file, log) = log.expect("a file");
-        let child = command.current_dir(folder).stderr(file).spawn();
+        let child = command.current_dir(directory).stderr(file).spawn();
         let child = child.expect("it starts");
         let mut member = Member { child, log };
         member.await_line("listening for client requests on");
@@ -75,7 +75,7 @@ pub(super) fn url(port: u16) -> String {
 }
 
 /// The status and the body of an answer.
-pub(super) fn ask(port: u16, request: &str, body: &str) -> (u16, String) {
+pub(super) fn http_request(port: u16, request: &str, body: &str) -> (u16, String) {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).expect("it listens");
     let length = body.len();
     write!(
@@ -83,22 +83,22 @@ pub(super) fn ask(port: u16, request: &str, body: &str) -> (u16, String) {
         "{request} HTTP/1.0\r\nContent-Length: {length}\r\n\r\n{body}"
     )
     .expect("sent");
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).expect("it answers");
-    let (head, body) = answer.split_once("\r\n\r\n").expect("a head");
+    let mut response = String::new();
+    stream.read_to_string(&mut response).expect("it answers");
+    let (head, body) = response.split_once("\r\n\r\n").expect("a head");
     (head[9..12].parse().expect("a status"), body.to_owned())
 }
 
 /// Calls the JSON gateway, again while the cluster is unavailable.
 #[track_caller]
 pub(super) fn call(port: u16, path: &str, request: &Value) -> Value {
-    let mut answer = (0, String::new());
+    let mut response = (0, String::new());
     wait_for(path, || {
-        answer = ask(port, &format!("POST /v3/{path}"), &request.to_string());
-        answer.0 != 503
+        response = http_request(port, &format!("POST /v3/{path}"), &request.to_string());
+        response.0 != 503
     });
-    assert_eq!(answer.0, 200, "{path}: {}", answer.1);
-    serde_json::from_str(&answer.1).expect("JSON")
+    assert_eq!(response.0, 200, "{path}: {}", response.1);
+    serde_json::from_str(&response.1).expect("JSON")
 }
 
 fn put(port: u16, value: &str) {
@@ -108,8 +108,8 @@ fn put(port: u16, value: &str) {
 
 #[track_caller]
 fn assert_has(port: u16, value: &str) {
-    let answer = call(port, "kv/range", &json!({"key": "YQ=="}));
-    assert_eq!(answer["kvs"][0]["value"], BASE64.encode(value));
+    let response = call(port, "kv/range", &json!({"key": "YQ=="}));
+    assert_eq!(response["kvs"][0]["value"], BASE64.encode(value));
 }
 
 /// The members, sorted by name.
@@ -122,10 +122,10 @@ fn members(port: u16) -> Vec<Value> {
 
 #[test]
 fn one_member_starts_by_flags_by_variables_and_by_a_file() {
-    let (folder, ports) = (TempDir::new().expect("a folder"), free_ports(4));
+    let (directory, ports) = (TempDir::new().expect("a folder"), free_ports(4));
     let [client, second, metrics, peer] = [0, 1, 2, 3].map(|at| url(ports[at]));
     let mut member = Member::start(
-        &folder,
+        &directory,
         &mut etcd(&format!(
             "-name one --listen-client-urls={client},{second} --advertise-client-urls {client} --listen-peer-urls {peer} \
              --listen-metrics-urls {metrics} --max-wals 3 --enable-v2 --max-txn-ops 1"
@@ -151,12 +151,12 @@ fn one_member_starts_by_flags_by_variables_and_by_a_file() {
     let range = json!({"request_range": {"key": "YQ=="}});
     let two = json!({"success": [range, range]}).to_string();
     assert!(
-        ask(ports[0], "POST /v3/kv/txn", &two)
+        http_request(ports[0], "POST /v3/kv/txn", &two)
             .1
             .contains("too many operations")
     );
     assert!(
-        ask(ports[2], "GET /metrics", "")
+        http_request(ports[2], "GET /metrics", "")
             .1
             .contains("etcd_server_has_leader 1")
     );
@@ -165,16 +165,19 @@ fn one_member_starts_by_flags_by_variables_and_by_a_file() {
         "livez/serializable_read",
         "readyz/data_corruption",
     ] {
-        assert_eq!(ask(ports[2], &format!("GET /{probe}"), "").0, 200);
+        assert_eq!(http_request(ports[2], &format!("GET /{probe}"), "").0, 200);
     }
-    assert_eq!(ask(ports[2], "GET /livez/linearizable_read", "").0, 404);
     assert_eq!(
-        ask(ports[2], "POST /v3/kv/range", r#"{"key":"YQ=="}"#).0,
+        http_request(ports[2], "GET /livez/linearizable_read", "").0,
+        404
+    );
+    assert_eq!(
+        http_request(ports[2], "POST /v3/kv/range", r#"{"key":"YQ=="}"#).0,
         404
     );
     member.stop();
 
-    let link = folder.path().join("etcd");
+    let link = directory.path().join("etcd");
     std::os::unix::fs::symlink(ENGINE, &link).expect("a link");
     let version = succeed(Command::new(&link).arg("--version"));
     assert!(version.starts_with("etcd Version: 3.5.13\n") && version.contains("Holdfast"));
@@ -184,16 +187,16 @@ fn one_member_starts_by_flags_by_variables_and_by_a_file() {
         ("ETCD_LISTEN_PEER_URLS", &peer),
         ("ETCD_SERVICE_HOST", "etcd"),
     ];
-    let mut member = Member::start(&folder, Command::new(&link).envs(variables));
+    let mut member = Member::start(&directory, Command::new(&link).envs(variables));
     member.await_line(READY);
     assert_has(ports[1], "first");
     drop(member);
 
     let text =
         format!("data-dir: one.etcd\nlisten-client-urls: {client}\nlisten-peer-urls: {peer}\n");
-    fs::write(folder.path().join("etcd.yml"), text).expect("written");
+    fs::write(directory.path().join("etcd.yml"), text).expect("written");
     let member = Member::start(
-        &folder,
+        &directory,
         &mut etcd("--config-file etcd.yml --data-dir other"),
     );
     assert_has(ports[0], "first");
@@ -231,7 +234,7 @@ fn a_member_may_be_stopped_as_soon_as_its_removal_is_confirmed() {
 
 #[test]
 fn three_members_gain_a_fourth_lose_one_and_start_again() {
-    let (folder, ports) = (TempDir::new().expect("a folder"), free_ports(8));
+    let (directory, ports) = (TempDir::new().expect("a folder"), free_ports(8));
     let (clients, peers) = ports.split_at(4);
     let command = |at: usize, count: usize, more: &str| {
         let cluster: Vec<_> = (0..count)
@@ -244,9 +247,11 @@ fn three_members_gain_a_fourth_lose_one_and_start_again() {
         ))
     };
     let token = "--initial-cluster-token test";
-    let start = |at, count, more: &str| Member::start(&folder, &mut command(at, count, more));
+    let start = |at, count, more: &str| Member::start(&directory, &mut command(at, count, more));
     let mut running = Vec::from([0, 1, 2].map(|at| start(at, 3, token)));
-    running.iter_mut().for_each(|one| one.await_line(READY));
+    running
+        .iter_mut()
+        .for_each(|member| member.await_line(READY));
     put(clients[0], "three");
 
     let added = call(
@@ -255,16 +260,16 @@ fn three_members_gain_a_fourth_lose_one_and_start_again() {
         &json!({"peerURLs": [url(peers[3])], "isLearner": true}),
     );
     let joining = "--initial-cluster-state existing";
-    let refused = command(3, 4, joining)
-        .current_dir(&folder)
+    let rejected = command(3, 4, joining)
+        .current_dir(&directory)
         .output()
         .expect("it runs");
-    let told = String::from_utf8_lossy(&refused.stderr);
+    let stderr = String::from_utf8_lossy(&rejected.stderr);
     assert!(
-        told.contains("needs the cluster's --initial-cluster-token"),
-        "{told}"
+        stderr.contains("needs the cluster's --initial-cluster-token"),
+        "{stderr}"
     );
-    assert!(!folder.path().join("m3.etcd").exists());
+    assert!(!directory.path().join("m3.etcd").exists());
     running.push(start(3, 4, &format!("{joining} {token}")));
     running[3].await_line(READY);
     assert_has(clients[3], "three");
@@ -290,14 +295,16 @@ fn three_members_gain_a_fourth_lose_one_and_start_again() {
 
     // With these flags, empty folders would be three other clusters.
     let mut running = [1, 2, 3].map(|at| start(at, at + 1, "--initial-cluster-token other"));
-    running.iter_mut().for_each(|one| one.await_line(READY));
+    running
+        .iter_mut()
+        .for_each(|member| member.await_line(READY));
     assert_has(clients[2], "four");
     assert_eq!(members(clients[1]), four[1..]);
 }
 
 #[test]
 fn a_lease_outlives_the_loss_of_the_quorum() {
-    let (folder, ports) = (TempDir::new().expect("a folder"), free_ports(4));
+    let (directory, ports) = (TempDir::new().expect("a folder"), free_ports(4));
     let (clients, peers) = ports.split_at(2);
     let start = |at: usize| {
         let (client, peer) = (url(clients[at]), url(peers[at]));
@@ -307,19 +314,21 @@ fn a_lease_outlives_the_loss_of_the_quorum() {
              --initial-advertise-peer-urls {peer} --initial-cluster m0={first},m1={second} --election-timeout 250 \
              --heartbeat-interval 50"
         );
-        Member::start(&folder, &mut etcd(&flags))
+        Member::start(&directory, &mut etcd(&flags))
     };
     let (_first, second) = (start(0), start(1));
     let port = clients[0];
     let lease = json!({"ID": call(port, "lease/grant", &json!({"TTL": 10}))["ID"]});
     drop(second);
 
-    wait_for("the outage", || ask(port, "GET /readyz", "").0 == 503);
+    wait_for("the outage", || {
+        http_request(port, "GET /readyz", "").0 == 503
+    });
     assert_eq!(
-        ask(port, "GET /readyz?exclude=linearizable_read", "").0,
+        http_request(port, "GET /readyz?exclude=linearizable_read", "").0,
         200
     );
-    let renewal = ask(port, "POST /v3/lease/keepalive", &lease.to_string());
+    let renewal = http_request(port, "POST /v3/lease/keepalive", &lease.to_string());
     assert_eq!(renewal.0, 503, "{}", renewal.1);
     sleep(Duration::from_secs(10));
 
@@ -332,8 +341,8 @@ fn a_lease_outlives_the_loss_of_the_quorum() {
 
 #[test]
 fn errors_name_their_cause_and_write_nothing() {
-    let (folder, ports) = (TempDir::new().expect("a folder"), free_ports(2));
-    let (data, client, peer) = (within(&folder, "data"), url(ports[0]), url(ports[1]));
+    let (directory, ports) = (TempDir::new().expect("a folder"), free_ports(2));
+    let (data, client, peer) = (within(&directory, "data"), url(ports[0]), url(ports[1]));
     let error = |flags: &[&str]| {
         let own = [
             "etcd",
@@ -344,9 +353,9 @@ fn errors_name_their_cause_and_write_nothing() {
             "--listen-peer-urls",
             &peer,
         ];
-        let (code, told) = run(&[&own, flags].concat());
-        assert_eq!(code, Some(2), "{told}");
-        told
+        let (code, stderr) = run(&[&own, flags].concat());
+        assert_eq!(code, Some(2), "{stderr}");
+        stderr
     };
     assert!(error(&["--nmae", "a"]).contains("--nmae. Did you mean --name?"));
     assert!(error(&["--wal-dir=log"]).contains("--wal-dir is not supported"));
@@ -359,19 +368,19 @@ fn errors_name_their_cause_and_write_nothing() {
 
 #[test]
 fn a_snapshot_as_etcdctl_saves_it_is_restored() {
-    let (folder, ports) = (TempDir::new().expect("a folder"), free_ports(2));
+    let (directory, ports) = (TempDir::new().expect("a folder"), free_ports(2));
     let (client, peer) = (url(ports[0]), url(ports[1]));
     let flags = format!("--listen-client-urls {client} --listen-peer-urls {peer}");
-    let member = Member::start(&folder, &mut etcd(&flags));
+    let member = Member::start(&directory, &mut etcd(&flags));
     put(ports[0], "saved");
     let id = members(ports[0])[0]["ID"].clone();
     let mut bytes = Vec::new();
-    for line in ask(ports[0], "POST /v3/maintenance/snapshot", "{}")
+    for line in http_request(ports[0], "POST /v3/maintenance/snapshot", "{}")
         .1
         .lines()
     {
-        let piece: Value = serde_json::from_str(line).expect("JSON");
-        let blob = piece["result"]["blob"].as_str().unwrap_or_default();
+        let chunk: Value = serde_json::from_str(line).expect("JSON");
+        let blob = chunk["result"]["blob"].as_str().unwrap_or_default();
         bytes.extend(BASE64.decode(blob).expect("base64"));
     }
     drop(member);
@@ -381,7 +390,10 @@ fn a_snapshot_as_etcdctl_saves_it_is_restored() {
         (0, hash)
     );
 
-    let (file, data) = (within(&folder, "snapshot.db"), within(&folder, "restored"));
+    let (file, data) = (
+        within(&directory, "snapshot.db"),
+        within(&directory, "restored"),
+    );
     let restore = |bytes: &[u8]| {
         fs::write(&file, bytes).expect("written");
         run(&["restore", &file, "--data", &data, "--peer-url", &peer])
@@ -392,27 +404,30 @@ fn a_snapshot_as_etcdctl_saves_it_is_restored() {
         (&bytes[..bytes.len() - 1], "after the end frame"),
         (&bbolt, "a bbolt file"),
     ] {
-        let (code, told) = restore(bytes);
-        assert!(code == Some(1) && told.contains(words), "{told}");
+        let (code, stderr) = restore(bytes);
+        assert!(code == Some(1) && stderr.contains(words), "{stderr}");
     }
     assert_eq!(restore(&bytes), (Some(0), String::new()));
-    let _member = Member::start(&folder, &mut etcd(&format!("{flags} --data-dir restored")));
+    let _member = Member::start(
+        &directory,
+        &mut etcd(&format!("{flags} --data-dir restored")),
+    );
     assert_has(ports[0], "saved");
     assert_eq!(members(ports[0])[0]["ID"], id);
 }
 
 #[test]
-fn a_locked_command_ends_with_its_lock_and_the_folder_is_closed_to_older_programs() {
-    let (folder, ports) = (TempDir::new().expect("a folder"), free_ports(2));
+fn a_locked_command_ends_with_its_lock_and_the_directory_is_closed_to_older_programs() {
+    let (directory, ports) = (TempDir::new().expect("a folder"), free_ports(2));
     let (client, peer) = (url(ports[0]), url(ports[1]));
     let flags = format!(
         "--listen-client-urls {client} --advertise-client-urls {client} --listen-peer-urls {peer}"
     );
-    let mut member = Member::start(&folder, &mut etcd(&flags));
+    let mut member = Member::start(&directory, &mut etcd(&flags));
     member.await_line(READY);
     let kv = |arguments: &[&str]| {
         let mut command = Command::new(ENGINE);
-        command.current_dir(&folder).stdin(Stdio::null());
+        command.current_dir(&directory).stdin(Stdio::null());
         command.args(["--endpoint", &client, "kv"]).args(arguments);
         command
     };
@@ -424,16 +439,16 @@ fn a_locked_command_ends_with_its_lock_and_the_folder_is_closed_to_older_program
     let script = "sleep 600 & touch begun; wait";
     let mut holder = kv(&["lock", "job", "--", "sh", "-c", script]);
     let holder = holder.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
-    wait_for("the command", || folder.path().join("begun").exists());
+    wait_for("the command", || directory.path().join("begun").exists());
     let second = kv(&["lock", "job", "--wait", "50ms", "--", "true"]).output();
     assert_eq!(second.expect("it runs").status.code(), Some(1));
     succeed(&mut kv(&["delete", "job/", "--prefix"]));
-    let told = holder.and_then(Child::wait_with_output).expect("it ends");
-    assert!(String::from_utf8_lossy(&told.stderr).contains("lost the lock"));
+    let output = holder.and_then(Child::wait_with_output).expect("it ends");
+    assert!(String::from_utf8_lossy(&output.stderr).contains("lost the lock"));
 
     member.stop();
-    let identity = fs::read_to_string(folder.path().join("default.etcd/identity"));
+    let identity = fs::read_to_string(directory.path().join("default.etcd/identity"));
     let identity = identity.expect("it is there");
     assert!(identity.contains("format = 3") || identity.contains("format = 4"));
-    Member::start(&folder, &mut etcd(&flags)).await_line(READY);
+    Member::start(&directory, &mut etcd(&flags)).await_line(READY);
 }

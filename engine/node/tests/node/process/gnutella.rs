@@ -1,6 +1,6 @@
 //! Gnutella from the command line.
 
-use crate::process::engine::{ANY_PORTS, ENGINE, Engine, refused_start, run, wait_for, within};
+use crate::process::engine::{ANY_PORTS, ENGINE, Engine, failed_start, run, wait_for, within};
 use holdfast_fixtures::free_ports;
 use serde_json::Value;
 use std::{path::Path, process::Command};
@@ -27,10 +27,10 @@ fn the_commands_of_the_readme_fetch_a_file() {
     let script = script
         .replace("PORT", "")
         .replace("engine ", &format!("{ENGINE} "));
-    let folder = tempfile::tempdir().expect("a folder");
-    std::fs::create_dir(folder.path().join("music")).expect("made");
+    let directory = tempfile::tempdir().expect("a folder");
+    std::fs::create_dir(directory.path().join("music")).expect("made");
     let song = Vec::from_iter((0..3_000_000u32).map(|at| (at * 13 + at / 509) as u8));
-    std::fs::write(folder.path().join("music/The Quiet River.ogg"), &song).expect("written");
+    std::fs::write(directory.path().join("music/The Quiet River.ogg"), &song).expect("written");
     let mut bash = Command::new("bash");
     bash.args([
         "-e",
@@ -38,60 +38,63 @@ fn the_commands_of_the_readme_fetch_a_file() {
         &format!("trap 'kill $(jobs -p); wait' EXIT\n{script}"),
     ]);
     let output = bash
-        .current_dir(folder.path())
+        .current_dir(directory.path())
         .output()
         .expect("there is bash");
     assert!(output.status.success(), "{script}\n{output:?}");
-    let told = String::from_utf8_lossy(&output.stdout);
+    let stdout = String::from_utf8_lossy(&output.stdout);
     for expected in [
         "music\t1 file\t2.9 MiB",
         "The Quiet River.ogg\t2.9 MiB\t1 source\t",
         "River.ogg\tdone\t2.9 MiB",
     ] {
-        assert!(told.contains(expected), "{expected} in {told}");
+        assert!(stdout.contains(expected), "{expected} in {stdout}");
     }
-    assert!(std::fs::read(folder.path().join("The Quiet River.ogg")).expect("fetched") == song);
+    assert!(std::fs::read(directory.path().join("The Quiet River.ogg")).expect("fetched") == song);
 }
 
 #[track_caller]
-fn assert_refused(engine: &Engine, arguments: &[&str], expected: &str) {
-    let (code, told) = run(&[&["gnutella", "--endpoint", &engine.address], arguments].concat());
+fn assert_rejected(engine: &Engine, arguments: &[&str], expected: &str) {
+    let (code, stderr) = run(&[&["gnutella", "--endpoint", &engine.address], arguments].concat());
     assert!(
-        code == Some(1) && told.contains(expected),
-        "{code:?}: {told}"
+        code == Some(1) && stderr.contains(expected),
+        "{code:?}: {stderr}"
     );
 }
 
 #[test]
 fn a_blob_is_found_by_its_name_and_mistakes_are_explained() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a folder");
     let start = |name: &str, more: &[&str]| {
-        Engine::start_with(&folder.path().join(name), &[&ANY_PORTS[..], more].concat())
+        Engine::start_with(
+            &directory.path().join(name),
+            &[&ANY_PORTS[..], more].concat(),
+        )
     };
-    assert_refused(&start("off", &[]), &["peers"], "gnutella.listen");
-    let one = start("one", &[ON[0], ON[1], "--set", "blobs.enabled=true"]);
-    assert_refused(&one, &["search", "river"], "peers --add");
-    assert_refused(
-        &one,
-        &["share", &within(&folder, "one/replica")],
+    assert_rejected(&start("off", &[]), &["peers"], "gnutella.listen");
+    let first = start("one", &[ON[0], ON[1], "--set", "blobs.enabled=true"]);
+    assert_rejected(&first, &["search", "river"], "peers --add");
+    assert_rejected(
+        &first,
+        &["share", &within(&directory, "one/replica")],
         "data directory",
     );
     let peers: Value =
-        serde_json::from_str(&one.out(&["gnutella", "peers", "--json"])).expect("JSON");
+        serde_json::from_str(&first.out(&["gnutella", "peers", "--json"])).expect("JSON");
     let address = peers["address"].as_str().expect("an address");
-    let (code, told) = refused_start(
-        &folder.path().join("clash"),
+    let (code, stderr) = failed_start(
+        &directory.path().join("clash"),
         &["--set", &format!("gnutella.listen={address}")],
     );
     assert!(
-        code != Some(0) && told.contains("gnutella.listen"),
-        "{told}"
+        code != Some(0) && stderr.contains("gnutella.listen"),
+        "{stderr}"
     );
 
-    let (file, copy) = (within(&folder, "file"), within(&folder, "copy"));
+    let (file, copy) = (within(&directory, "file"), within(&directory, "copy"));
     std::fs::write(&file, "notes").expect("written");
-    let blob = one.out(&["dht", "blob", "put", &file]);
-    one.out(&[
+    let blob = first.out(&["dht", "blob", "put", &file]);
+    first.out(&[
         "gnutella",
         "share",
         "--blob",
@@ -103,9 +106,9 @@ fn a_blob_is_found_by_its_name_and_mistakes_are_explained() {
     two.out(&["gnutella", "peers", "--add", address]);
     let found = two.out(&["gnutella", "search", "notes"]);
     let hash = found.trim().rsplit('\t').next().expect("a hash");
-    assert_refused(&two, &["search", "elephant"], "no results");
+    assert_rejected(&two, &["search", "elephant"], "no results");
     std::fs::write(&copy, "mine").expect("written");
-    assert_refused(&two, &["get", hash, "-o", &copy], "--force");
+    assert_rejected(&two, &["get", hash, "-o", &copy], "--force");
     two.out(&[
         "gnutella",
         "get",
@@ -117,10 +120,10 @@ fn a_blob_is_found_by_its_name_and_mistakes_are_explained() {
     assert_eq!(std::fs::read(&copy).expect("fetched"), b"notes");
     assert_eq!(two.metric("holdfast_gnutella_downloaded_bytes_total"), 5.0);
     two.out(&["gnutella", "downloads", "--remove", hash]);
-    one.out(&["gnutella", "share", "--remove", "--blob", &blob[..64]]);
-    assert_refused(&two, &["get", hash, "--wait", "1s"], "keeps trying");
+    first.out(&["gnutella", "share", "--remove", "--blob", &blob[..64]]);
+    assert_rejected(&two, &["get", hash, "--wait", "1s"], "keeps trying");
     two.stop();
     wait_for("a bye", || {
-        one.out(&["gnutella", "peers"]).contains("bye: 200")
+        first.out(&["gnutella", "peers"]).contains("bye: 200")
     });
 }

@@ -1,7 +1,7 @@
 //! Corrupt files and outdated directories: detection, repair and `engine verify`.
 
 use crate::process::{
-    backup::{SERVICES, answers, fill},
+    backup::{SERVICES, fill, query_services},
     cluster::write_files,
     engine::{ANY_PORTS, ENGINE, Engine, run, succeed, wait_for},
 };
@@ -35,21 +35,21 @@ fn is_sound(nodes: &[Engine]) -> bool {
     code == Some(0) && !warnings.contains("not compared")
 }
 
-fn start_three(folder: &tempfile::TempDir) -> (Vec<PathBuf>, Vec<Engine>) {
-    let files = write_files(folder.path(), 3, SETTINGS);
+fn start_three(directory: &tempfile::TempDir) -> (Vec<PathBuf>, Vec<Engine>) {
+    let files = write_files(directory.path(), 3, SETTINGS);
     let nodes = Vec::from_iter(files.iter().map(|file| Engine::start_file(file)));
-    fill(&nodes[0], folder);
+    fill(&nodes[0], directory);
     wait_for("equal members", || is_sound(&nodes));
     (files, nodes)
 }
 
 #[test]
 fn verify_finds_corruption_in_each_kind_of_file_of_a_stopped_node() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let data = folder.path().join("data");
+    let directory = tempfile::tempdir().expect("a folder");
+    let data = directory.path().join("data");
     let arguments = [ANY_PORTS, SERVICES].concat();
     let node = Engine::start_with(&data, &arguments);
-    fill(&node, &folder);
+    fill(&node, &directory);
     assert_eq!(verify(&data), Some(2), "the directory is in use");
     node.stop();
     // The second start moves the write-ahead log into the database.
@@ -71,17 +71,17 @@ fn verify_finds_corruption_in_each_kind_of_file_of_a_stopped_node() {
         assert_eq!(fs::read(&path).expect("a file"), corrupt, "{name}");
         fs::write(&path, intact).expect("written");
     }
-    fs::rename(data.join("groups/search"), folder.path().join("gone")).expect("moved");
+    fs::rename(data.join("groups/search"), directory.path().join("gone")).expect("moved");
     assert_eq!(verify(&data), Some(1));
 }
 
 #[test]
 fn a_single_node_reports_a_missing_group_and_does_not_start_it_empty() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let data = folder.path().join("data");
+    let directory = tempfile::tempdir().expect("a folder");
+    let data = directory.path().join("data");
     let arguments = [ANY_PORTS, SERVICES].concat();
     let node = Engine::start_with(&data, &arguments);
-    fill(&node, &folder);
+    fill(&node, &directory);
     node.stop();
     fs::remove_dir_all(data.join("groups/ledger")).expect("removed");
 
@@ -96,9 +96,9 @@ fn a_single_node_reports_a_missing_group_and_does_not_start_it_empty() {
 
 #[test]
 fn a_member_repairs_corrupt_tables_and_a_missing_group() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let (files, mut nodes) = start_three(&folder);
-    let (expected, data) = (answers(&nodes[0]), folder.path().join("data-3"));
+    let directory = tempfile::tempdir().expect("a folder");
+    let (files, mut nodes) = start_three(&directory);
+    let (expected, data) = (query_services(&nodes[0]), directory.path().join("data-3"));
     nodes.pop().expect("a node").stop();
     Engine::start_file(&files[2]).stop();
 
@@ -111,16 +111,16 @@ fn a_member_repairs_corrupt_tables_and_a_missing_group() {
             .all(|name| data.join("quarantine").join(name).exists())
     });
     wait_for("the repair", || is_sound(&nodes));
-    assert_eq!(answers(&nodes[2]), expected);
+    assert_eq!(query_services(&nodes[2]), expected);
     nodes.pop().expect("a node").stop();
     assert_eq!(verify(&data), Some(0));
 }
 
 #[test]
 fn a_running_member_repairs_each_service_without_closing_its_connections() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let (_, nodes) = start_three(&folder);
-    let (expected, data) = (answers(&nodes[0]), folder.path().join("data-3"));
+    let directory = tempfile::tempdir().expect("a folder");
+    let (_, nodes) = start_three(&directory);
+    let (expected, data) = (query_services(&nodes[0]), directory.path().join("data-3"));
     let mut connection = BufReader::new(TcpStream::connect(&nodes[2].address).expect("connected"));
     let mut assert_open = || {
         let request = b"HEAD /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n";
@@ -141,14 +141,17 @@ fn a_running_member_repairs_each_service_without_closing_its_connections() {
         });
     }
     assert_open();
-    assert_eq!(answers(&nodes[2]), expected);
+    assert_eq!(query_services(&nodes[2]), expected);
 }
 
 #[test]
 fn a_member_with_an_older_directory_is_fenced_and_refilled() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let (files, mut nodes) = start_three(&folder);
-    let (data, image) = (folder.path().join("data-3"), folder.path().join("image"));
+    let directory = tempfile::tempdir().expect("a folder");
+    let (files, mut nodes) = start_three(&directory);
+    let (data, image) = (
+        directory.path().join("data-3"),
+        directory.path().join("image"),
+    );
     nodes.pop().expect("a node").stop();
     succeed(Command::new("cp").arg("-a").args([&data, &image]));
 
@@ -205,12 +208,12 @@ fn a_node_that_restarts_empty_keeps_the_backups_of_its_lost_data() {
 }
 
 #[test]
-fn scheduled_backups_are_encrypted_and_only_the_newest_are_kept() {
+fn scheduled_backups_are_encrypted_and_only_the_newest_are_retained() {
     use age::secrecy::ExposeSecret;
     #[allow(deprecated, reason = "`age-keygen` creates X25519 keys by default")]
     let key = age::x25519::Identity::generate();
-    let folder = tempfile::tempdir().expect("a folder");
-    let [backups, identity] = ["backups", "key.txt"].map(|name| folder.path().join(name));
+    let directory = tempfile::tempdir().expect("a folder");
+    let [backups, identity] = ["backups", "key.txt"].map(|name| directory.path().join(name));
     fs::write(&identity, key.to_string().expose_secret()).expect("written");
     fs::create_dir(&backups).expect("created");
     fs::write(backups.join("other.backup"), "").expect("written");
@@ -218,7 +221,7 @@ fn scheduled_backups_are_encrypted_and_only_the_newest_are_kept() {
         "[backup]\ndirectory = {backups:?}\ninterval = \"1s\"\nkeep = 2\nencrypt_to = [\"{}\"]\n",
         key.to_public()
     );
-    let node = Engine::start_file(&write_files(folder.path(), 1, &settings)[0]);
+    let node = Engine::start_file(&write_files(directory.path(), 1, &settings)[0]);
     node.out(&["kv", "put", "a", "confidential"]);
 
     let list = || {
@@ -229,16 +232,16 @@ fn scheduled_backups_are_encrypted_and_only_the_newest_are_kept() {
         paths
     };
     let mut seen = std::collections::BTreeSet::from_iter(list());
-    let wanted = seen.len() + 3;
+    let expected = seen.len() + 3;
     wait_for("three more backups", || {
         seen.extend(list());
-        seen.len() >= wanted && list().len() == 2
+        seen.len() >= expected && list().len() == 2
     });
     node.stop();
     assert!(backups.join("other.backup").exists());
 
     let newest = list().pop().expect("a backup");
-    let restored = folder.path().join("restored");
+    let restored = directory.path().join("restored");
     let restore = || {
         let mut command = Command::new(ENGINE);
         command.arg("restore").arg(&newest);
@@ -246,9 +249,9 @@ fn scheduled_backups_are_encrypted_and_only_the_newest_are_kept() {
         command.args(["--cluster-name", "holdfast"]);
         command
     };
-    let refused = restore().output().expect("it runs");
-    let message = String::from_utf8_lossy(&refused.stderr);
-    assert!(message.contains("--identity"), "{refused:?}");
+    let rejected = restore().output().expect("it runs");
+    let message = String::from_utf8_lossy(&rejected.stderr);
+    assert!(message.contains("--identity"), "{rejected:?}");
     succeed(restore().arg("--identity").arg(&identity));
     assert_eq!(
         Engine::start(&restored).out(&["kv", "get", "a"]),
@@ -263,7 +266,7 @@ fn scheduled_backups_are_encrypted_and_only_the_newest_are_kept() {
     let Ok(plain) = decrypt.args([&identity, &newest]).output() else {
         return holdfast_fixtures::skip("`age` is not installed");
     };
-    let file = folder.path().join("plain.backup");
+    let file = directory.path().join("plain.backup");
     fs::write(&file, plain.stdout).expect("written");
     succeed(Command::new(ENGINE).args(["restore", "--check"]).arg(file));
 }

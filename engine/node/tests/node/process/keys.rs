@@ -18,10 +18,10 @@ pub fn make(arguments: &[&str]) -> String {
 }
 
 fn kv(engine: &Engine, key: Option<&str>, arguments: &[&str]) -> Output {
-    ask(engine, key, &[&["kv"], arguments].concat())
+    run_command(engine, key, &[&["kv"], arguments].concat())
 }
 
-fn ask(engine: &Engine, key: Option<&str>, arguments: &[&str]) -> Output {
+fn run_command(engine: &Engine, key: Option<&str>, arguments: &[&str]) -> Output {
     let mut command = Command::new(ENGINE);
     command.args(arguments);
     command.args(["--endpoint", &engine.address, "--timeout", "30s"]);
@@ -33,9 +33,9 @@ fn ask(engine: &Engine, key: Option<&str>, arguments: &[&str]) -> Output {
 }
 
 /// Starts a node with what `engine keys new` printed, as it was printed.
-pub fn start(folder: &Path, printed: &str) -> Engine {
-    let file = folder.join("engine.toml");
-    let data = folder.join("data").display().to_string();
+pub fn start(directory: &Path, printed: &str) -> Engine {
+    let file = directory.join("engine.toml");
+    let data = directory.join("data").display().to_string();
     let lines = printed.split_once('\n').expect("the key, and then lines").1;
     let node = format!(
         "[node]\ndata = {data:?}\nlisten = \"127.0.0.1:0\"\npeer_listen = \"127.0.0.1:0\"\n{lines}"
@@ -46,7 +46,7 @@ pub fn start(folder: &Path, printed: &str) -> Engine {
 
 #[test]
 fn a_key_is_made_put_into_a_configuration_and_taken() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a folder");
     let printed = make(&[
         "--scope",
         "kv:*",
@@ -56,16 +56,16 @@ fn a_key_is_made_put_into_a_configuration_and_taken() {
         "2500-01-01T00:00:00Z",
     ]);
     let key = printed.lines().next().expect("the key");
-    let engine = start(folder.path(), &printed);
-    let refused = kv(&engine, None, &["put", "a", "1"]);
-    assert_eq!(refused.status.code(), Some(1), "{refused:?}");
+    let engine = start(directory.path(), &printed);
+    let rejected = kv(&engine, None, &["put", "a", "1"]);
+    assert_eq!(rejected.status.code(), Some(1), "{rejected:?}");
     assert!(
-        String::from_utf8_lossy(&refused.stderr).contains("API key"),
-        "{refused:?}"
+        String::from_utf8_lossy(&rejected.stderr).contains("API key"),
+        "{rejected:?}"
     );
     let put = kv(&engine, Some(key), &["put", "a", "1"]);
     assert!(put.status.success(), "{put:?}");
-    let file = folder.path().join("key");
+    let file = directory.path().join("key");
     std::fs::write(&file, format!("{key}\n")).expect("written");
     let file = file.to_str().expect("text");
     // The file goes before the environment.
@@ -110,14 +110,14 @@ fn a_key_is_made_put_into_a_configuration_and_taken() {
 
 #[test]
 fn keys_new_reads_its_arguments_strictly() {
-    let made: Value =
+    let created: Value =
         serde_json::from_str(&make(&["--json", "--scope", "*", "--scope", "*"])).expect("JSON");
     assert!(
-        made["key"]
+        created["key"]
             .as_str()
             .is_some_and(|key| key.starts_with("hf_"))
     );
-    assert_eq!(made["scopes"], serde_json::json!(["*"]));
+    assert_eq!(created["scopes"], serde_json::json!(["*"]));
     for (arguments, word) in [
         (&["keys", "new"][..], "--scope"),
         (&["keys", "new", "--scope", "kv:reed"], "kv:read"),
@@ -138,11 +138,12 @@ fn keys_new_reads_its_arguments_strictly() {
 
 #[test]
 fn keys_travel_by_tls_where_a_certificate_is_given() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = |name: &str| folder.path().join(name).display().to_string();
-    let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).expect("a certificate");
-    std::fs::write(path("cert.pem"), made.cert.pem()).expect("written");
-    std::fs::write(path("key.pem"), made.signing_key.serialize_pem()).expect("written");
+    let directory = tempfile::tempdir().expect("a folder");
+    let path = |name: &str| directory.path().join(name).display().to_string();
+    let generated =
+        rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).expect("a certificate");
+    std::fs::write(path("cert.pem"), generated.cert.pem()).expect("written");
+    std::fs::write(path("key.pem"), generated.signing_key.serialize_pem()).expect("written");
     let printed = make(&["--scope", "*"]);
     std::fs::write(path("key"), printed.lines().next().expect("the key")).expect("written");
     let lines = printed.split_once('\n').expect("the key, and then lines").1;
@@ -152,10 +153,10 @@ fn keys_travel_by_tls_where_a_certificate_is_given() {
     let ports = ["--listen", "0.0.0.0:0", "--peer-listen", "127.0.0.1:0"];
     let tls = ["--tls-cert", &cert, "--tls-key", &secret];
     let rest = ["--config", &config, "--data", &data];
-    let engine = Engine::start_in(folder.path(), &[&rest[..], &ports, &tls].concat());
+    let engine = Engine::start_in(directory.path(), &[&rest[..], &ports, &tls].concat());
     let (_, port) = engine.address.rsplit_once(':').expect("a port");
     let (endpoint, key) = (format!("https://127.0.0.1:{port}"), path("key"));
-    let there = [
+    let connection_flags = [
         "--endpoint",
         &endpoint,
         "--api-key-file",
@@ -163,9 +164,13 @@ fn keys_travel_by_tls_where_a_certificate_is_given() {
         "--ca-file",
         &cert,
     ];
-    let (code, stderr) = run(&[&["kv", "put", "a", "1", "--timeout", "60s"], &there[..]].concat());
+    let (code, stderr) = run(&[
+        &["kv", "put", "a", "1", "--timeout", "60s"],
+        &connection_flags[..],
+    ]
+    .concat());
     assert_eq!(code, Some(0), "{stderr}");
-    let (code, stderr) = run(&[&["status"], &there[..]].concat());
+    let (code, stderr) = run(&[&["status"], &connection_flags[..]].concat());
     assert_eq!(code, Some(0), "{stderr}");
     let outsider = ["kv", "get", "a", "--endpoint", &endpoint, "--timeout", "1s"];
     let (code, stderr) = run(&outsider);
@@ -187,28 +192,28 @@ fn keys_travel_by_tls_where_a_certificate_is_given() {
 }
 
 #[test]
-fn a_protected_set_of_flags_changes_when_two_people_agree() {
-    let folder = tempfile::tempdir().expect("a folder");
+fn a_protected_set_of_flags_changes_when_two_users_agree() {
+    let directory = tempfile::tempdir().expect("a folder");
     let printed = make(&["--scope", "*"]);
     let ann = printed.lines().next().expect("the key");
-    let engine = start(folder.path(), &printed);
+    let engine = start(directory.path(), &printed);
     let done = |key: &str, arguments: &[&str]| {
-        let output = ask(&engine, Some(key), arguments);
+        let output = run_command(&engine, Some(key), arguments);
         assert!(output.status.success(), "{arguments:?}: {output:?}");
         String::from_utf8(output.stdout).expect("text")
     };
-    let refused = |key: &str, arguments: &[&str], reason: &str| {
-        let output = ask(&engine, Some(key), arguments);
-        let told = String::from_utf8_lossy(&output.stderr).into_owned();
+    let assert_rejected = |key: &str, arguments: &[&str], reason: &str| {
+        let output = run_command(&engine, Some(key), arguments);
+        let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
         assert!(
-            !output.status.success() && told.contains(reason),
+            !output.status.success() && stderr.contains(reason),
             "{output:?}"
         );
     };
-    let made = done(ann, &["keys", "create", "--scope", "flags:*", "--json"]);
-    let made: Value = serde_json::from_str(&made).expect("JSON");
-    let bo = made["key"].as_str().expect("a key");
-    let file = folder.path().join("flags.json");
+    let created = done(ann, &["keys", "create", "--scope", "flags:*", "--json"]);
+    let created: Value = serde_json::from_str(&created).expect("JSON");
+    let bo = created["key"].as_str().expect("a key");
+    let file = directory.path().join("flags.json");
     std::fs::write(
         &file,
         r#"{"flags": {"a": {"variants": {"x": 1}, "defaultVariant": "x"}}}"#,
@@ -216,12 +221,12 @@ fn a_protected_set_of_flags_changes_when_two_people_agree() {
     .expect("written");
     let file = file.to_str().expect("text");
     done(bo, &["flags", "apply", file]);
-    refused(bo, &["flags", "protect", "default"], "admin");
+    assert_rejected(bo, &["flags", "protect", "default"], "admin");
     done(ann, &["flags", "protect", "default"]);
-    refused(ann, &["flags", "apply", file], "is protected");
-    refused(ann, &["flags", "rollback", "1"], "is protected");
+    assert_rejected(ann, &["flags", "apply", file], "is protected");
+    assert_rejected(ann, &["flags", "rollback", "1"], "is protected");
     done(bo, &["flags", "propose", file, "--note", "again"]);
-    refused(
+    assert_rejected(
         bo,
         &["flags", "approve", "1"],
         "a user other than its author",
@@ -229,15 +234,15 @@ fn a_protected_set_of_flags_changes_when_two_people_agree() {
     done(ann, &["flags", "approve", "1"]);
     // What must be off is off at once.
     done(bo, &["flags", "off", "a"]);
-    refused(bo, &["flags", "on", "a"], "is protected");
+    assert_rejected(bo, &["flags", "on", "a"], "is protected");
     done(ann, &["flags", "unprotect", "default"]);
     done(bo, &["flags", "apply", file]);
 }
 
 #[test]
 fn scopes_that_are_joined_by_a_comma_make_no_key() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let engine = Engine::start(folder.path());
+    let directory = tempfile::tempdir().expect("a folder");
+    let engine = Engine::start(directory.path());
     for command in [
         &["keys", "new"][..],
         &["keys", "create", "--endpoint", &engine.address],

@@ -2,7 +2,7 @@
 
 use crate::process::{
     bounds::import,
-    engine::{ANY_PORTS, ENGINE, Engine, refused_start, succeed, wait_for, within},
+    engine::{ANY_PORTS, ENGINE, Engine, failed_start, succeed, wait_for, within},
 };
 use std::{fs, path::Path, process::Command};
 
@@ -20,11 +20,11 @@ fn start(data: &Path) -> Engine {
 
 #[test]
 fn a_store_in_files_outlives_a_kill_a_restore_and_a_compaction() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let (data, backup) = (folder.path().join("data"), within(&folder, "backup"));
+    let directory = tempfile::tempdir().expect("a folder");
+    let (data, backup) = (directory.path().join("data"), within(&directory, "backup"));
     let node = start(&data);
     let pair = |n| (format!("{}/{n:05}", n % 4), format!("{n:2000}"));
-    import(&node, &folder, (0..KEYS).map(pair));
+    import(&node, &directory, (0..KEYS).map(pair));
     assert!(node.metric("holdfast_kv_file_bytes") > 30e6);
     let all = node.kv_out(&["export"]);
     assert_eq!(all.lines().count(), KEYS);
@@ -33,7 +33,7 @@ fn a_store_in_files_outlives_a_kill_a_restore_and_a_compaction() {
     assert!(node.kv_out(&["export"]) == all);
 
     node.out(&["backup", &backup]);
-    let restored = within(&folder, "restored");
+    let restored = within(&directory, "restored");
     succeed(Command::new(ENGINE).args(["restore", &backup, "--data", &restored]));
     let copy = start(Path::new(&restored));
     assert!(copy.metric("holdfast_kv_file_bytes") > 60e6);
@@ -53,7 +53,7 @@ fn a_store_in_files_outlives_a_kill_a_restore_and_a_compaction() {
         let mut paths = open
             .flatten()
             .flatten()
-            .flat_map(|one| fs::read_link(one.path()));
+            .flat_map(|entry| fs::read_link(entry.path()));
         !paths.any(|path| path.to_string_lossy().ends_with(".history (deleted)"))
     });
     let left = node.kv_out(&["export"]);
@@ -68,17 +68,17 @@ fn a_store_in_files_outlives_a_kill_a_restore_and_a_compaction() {
             fs::remove_file(path).expect("removed");
         }
     }
-    let (_, told) = refused_start(&data, &[]);
-    assert!(told.contains("is missing the .keys file"), "{told}");
+    let (_, stderr) = failed_start(&data, &[]);
+    assert!(stderr.contains("is missing the .keys file"), "{stderr}");
 }
 
 #[test]
 fn a_compaction_that_finds_a_corrupt_file_raises_an_alarm() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let data = folder.path().join("data");
+    let directory = tempfile::tempdir().expect("a folder");
+    let data = directory.path().join("data");
     let node = start(&data);
     let pair = |n| (format!("{}/{n:05}", n % 4), format!("{n:2000}"));
-    import(&node, &folder, (0..12_000).map(pair));
+    import(&node, &directory, (0..12_000).map(pair));
     for prefix in ["0/", "1/", "2/"] {
         node.kv_out(&["delete", prefix, "--prefix"]);
     }

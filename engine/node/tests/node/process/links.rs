@@ -32,7 +32,7 @@ fn text(bytes: &[u8]) -> &str {
 }
 
 #[test]
-fn a_site_with_broken_links_is_told_by_exit_code_and_report() {
+fn a_site_with_broken_links_is_signalled_by_exit_code_and_report() {
     let site = Site::start();
     let root = site.url("/");
     let output = run(&[&root, "--json", "--retries", "0"]);
@@ -56,8 +56,8 @@ fn a_site_without_broken_links_is_a_success() {
     let output = run(&[&site.url("/whole"), "--depth", "0", "--format", "jsonl"]);
     assert_eq!(output.status.code(), Some(0), "{output:?}");
     assert_eq!(text(&output.stdout).lines().count(), 2);
-    let folder = tempfile::tempdir().expect("a folder");
-    let file = folder.path().join("report.xml");
+    let directory = tempfile::tempdir().expect("a folder");
+    let file = directory.path().join("report.xml");
     let name = file.to_str().expect("a path");
     let junit = ["--depth", "0", "--format", "junit", "-o", name];
     let output = run(&[&[site.url("/whole").as_str()], &junit[..]].concat());
@@ -71,7 +71,7 @@ fn a_site_without_broken_links_is_a_success() {
 fn what_cannot_be_checked_is_neither() {
     let site = Site::start();
     let nobody = "http://127.0.0.1:1/";
-    for (arguments, says) in [
+    for (arguments, expected) in [
         (
             vec![nobody, "--retries", "0"],
             "none of the start pages could be read",
@@ -97,11 +97,11 @@ fn what_cannot_be_checked_is_neither() {
         let output = run(&arguments);
         assert_eq!(output.status.code(), Some(2), "{arguments:?}: {output:?}");
         assert!(
-            text(&output.stderr).contains(says),
+            text(&output.stderr).contains(expected),
             "{arguments:?}: {output:?}"
         );
     }
-    assert_eq!(site.asked("/"), 0);
+    assert_eq!(site.request_count("/"), 0);
 }
 
 #[test]
@@ -114,7 +114,7 @@ fn an_interrupt_reports_what_is_known() {
     let child = command.stdout(Stdio::piped()).spawn().expect("it starts");
     let deadline = Instant::now() + Duration::from_secs(60);
     // By then the root has been taken in: the links of it are asked for.
-    while site.asked("/a") == 0 {
+    while site.request_count("/a") == 0 {
         assert!(Instant::now() < deadline, "the page is never asked for");
         std::thread::sleep(Duration::from_millis(5));
     }
@@ -151,8 +151,8 @@ fn json(engine: &Engine, arguments: &[&str]) -> Value {
 
 #[test]
 fn a_server_checks_a_site_for_the_command_line() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let (engine, site) = (Engine::start(folder.path()), Site::start());
+    let directory = tempfile::tempdir().expect("a folder");
+    let (engine, site) = (Engine::start(directory.path()), Site::start());
     let root = site.url("/");
     let job = json(&engine, &["start", &root, "--retries", "0"]);
     let id = job["id"].as_str().expect("an id");
@@ -182,8 +182,8 @@ fn a_server_checks_a_site_for_the_command_line() {
     ] {
         assert!(shown.lines().any(|shown| shown == line), "{shown}");
     }
-    let refused = links(&engine, &["cancel", id]);
-    assert_eq!(refused.status.code(), Some(1), "{refused:?}");
+    let rejected = links(&engine, &["cancel", id]);
+    assert_eq!(rejected.status.code(), Some(1), "{rejected:?}");
     let stale = links(&engine, &["delete", id, "--if-version", "1"]);
     assert_eq!(stale.status.code(), Some(1), "{stale:?}");
     let version = over["version"].to_string();

@@ -19,8 +19,8 @@ fn script(variable: &str, name: &str, arguments: &[&str]) {
     let mut python = Command::new(home.join("bin/python3"));
     let output = python.arg(script).args(arguments).output();
     let output = output.expect("Python runs");
-    let told = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{told}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{stderr}");
 }
 
 fn port(engine: &Engine) -> &str {
@@ -29,18 +29,18 @@ fn port(engine: &Engine) -> &str {
 
 #[test]
 fn a_grpc_client_finds_the_services_and_their_health() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let engine = Engine::start(&folder.path().join("data"));
+    let directory = tempfile::tempdir().expect("a folder");
+    let engine = Engine::start(&directory.path().join("data"));
     script("HOLDFAST_GRPC", "doors_grpc.py", &[port(&engine)]);
     engine.stop();
 }
 
 #[test]
 fn a_websocket_client_with_a_key_reads_streams() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a folder");
     let printed = make(&["--scope", "kv:*"]);
     let key = printed.lines().next().expect("the key");
-    let engine = start(folder.path(), &printed);
+    let engine = start(directory.path(), &printed);
     let arguments = [port(&engine), key];
     script("HOLDFAST_WEBSOCKET", "doors_websocket.py", &arguments);
     engine.stop();
@@ -57,6 +57,6 @@ fn the_consoles_text_ends_like_that_of_yjs() {
     let script = format!("{}/tests/node/process/text.mjs", env!("CARGO_MANIFEST_DIR"));
     let output = Command::new("node").arg(script).arg(home).output();
     let output = output.expect("Node.js runs");
-    let told = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{told}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{stderr}");
 }

@@ -26,9 +26,9 @@ impl Load {
             Arc::new(AtomicBool::new(false)),
             Arc::new(AtomicUsize::new(0)),
         );
-        let (own, told, count) = (connection.clone(), is_over.clone(), done.clone());
+        let (own, stop, count) = (connection.clone(), is_over.clone(), done.clone());
         let writer = thread::spawn(move || {
-            while !told.load(Ordering::SeqCst) {
+            while !stop.load(Ordering::SeqCst) {
                 let key = format!("load/{}", count.load(Ordering::SeqCst));
                 // It would be refused if a retry were carried out as a second put.
                 succeed(

@@ -15,20 +15,20 @@ const LONG: [&str; 2] = ["--timeout", "60s"];
 
 /// Nodes of one cluster by their numbers, from 1 on, and where their peers find them.
 struct Cluster {
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
     ports: Vec<u16>,
 }
 
 impl Cluster {
     fn new(nodes: usize) -> Cluster {
         Cluster {
-            folder: tempfile::tempdir().expect("a folder"),
+            directory: tempfile::tempdir().expect("a folder"),
             ports: free_ports(nodes),
         }
     }
 
     fn data(&self, node: usize) -> PathBuf {
-        self.folder.path().join(node.to_string())
+        self.directory.path().join(node.to_string())
     }
 
     fn peer(&self, node: usize) -> String {
@@ -68,7 +68,7 @@ impl Cluster {
 
     /// Adds node 2 to the cluster of `first`, and waits until it has the data.
     fn add_second(&self, first: &Engine, second: &Engine) {
-        told(&cluster(&[first, second], &["add", "2", &self.peer(2)]));
+        stdout_of(&cluster(&[first, second], &["add", "2", &self.peer(2)]));
         assert_eq!(second.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
     }
 
@@ -91,7 +91,7 @@ fn cluster(nodes: &[&Engine], arguments: &[&str]) -> Output {
 }
 
 #[track_caller]
-fn told(output: &Output) -> String {
+fn stdout_of(output: &Output) -> String {
     assert!(output.status.success(), "{output:?}");
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
@@ -103,12 +103,12 @@ fn recover(data: &Path, rest: &[&str]) -> Output {
 
 #[test]
 fn a_dead_member_is_replaced_by_one_command() {
-    let place = Cluster::new(4);
-    let mut nodes = place.three();
+    let fixture = Cluster::new(4);
+    let mut nodes = fixture.three();
     nodes.remove(2).kill();
-    nodes.push(place.start(4, &[1, 2, 4]));
+    nodes.push(fixture.start(4, &[1, 2, 4]));
     let all: Vec<&Engine> = nodes.iter().collect();
-    let table = told(&cluster(&all, &["replace", "3", "4", &place.peer(4)]));
+    let table = stdout_of(&cluster(&all, &["replace", "3", "4", &fixture.peer(4)]));
     assert!(table.contains("4     voter"), "{table}");
     assert!(!table.contains("\n3 "), "{table}");
     // The old one is not needed any more, and one of the others may go.
@@ -121,11 +121,11 @@ fn a_dead_member_is_replaced_by_one_command() {
 
 #[test]
 fn a_member_that_has_lost_its_disk_is_filled_again() {
-    let place = Cluster::new(3);
-    let mut nodes = place.three();
+    let fixture = Cluster::new(3);
+    let mut nodes = fixture.three();
     nodes.remove(2).kill();
-    std::fs::remove_dir_all(place.data(3)).expect("removed");
-    nodes.push(place.start(3, &[1, 2, 3]));
+    std::fs::remove_dir_all(fixture.data(3)).expect("removed");
+    nodes.push(fixture.start(3, &[1, 2, 3]));
     assert_eq!(nodes[2].kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
     nodes.remove(1).kill();
     nodes[0].kv_out(&[&["put", "a", "2"], &LONG[..]].concat());
@@ -133,104 +133,107 @@ fn a_member_that_has_lost_its_disk_is_filled_again() {
 
 #[test]
 fn one_node_goes_on_when_the_others_are_lost_for_good() {
-    let place = Cluster::new(3);
-    let running = recover(&place.data(1), &["--accept-loss"]);
+    let fixture = Cluster::new(3);
+    let running = recover(&fixture.data(1), &["--accept-loss"]);
     assert_eq!(
         running.status.code(),
         Some(2),
         "there is nothing: {running:?}"
     );
-    for node in place.three() {
+    for node in fixture.three() {
         node.stop();
     }
-    let careless = recover(&place.data(1), &[]);
+    let careless = recover(&fixture.data(1), &[]);
     assert_eq!(careless.status.code(), Some(2), "{careless:?}");
-    let words = told(&recover(&place.data(1), &["--accept-loss"]));
+    let words = stdout_of(&recover(&fixture.data(1), &["--accept-loss"]));
     assert!(words.contains("node 1 is now the only member"), "{words}");
-    let alone = place.start(1, &[1, 2, 3]);
-    assert_eq!(alone.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
-    std::fs::remove_dir_all(place.data(2)).expect("removed");
-    let second = place.start(2, &[1, 2]);
-    place.add_second(&alone, &second);
+    let survivor = fixture.start(1, &[1, 2, 3]);
+    assert_eq!(survivor.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
+    std::fs::remove_dir_all(fixture.data(2)).expect("removed");
+    let second = fixture.start(2, &[1, 2]);
+    fixture.add_second(&survivor, &second);
 }
 
 /// It was told no peers, so it cannot ask anybody: the others, who call it, show that it is not the beginning.
 #[test]
 fn the_first_node_of_a_grown_cluster_does_not_begin_it_anew() {
-    let place = Cluster::new(2);
-    let first = place.start(1, &[]);
+    let fixture = Cluster::new(2);
+    let first = fixture.start(1, &[]);
     first.kv_out(&[&["put", "a", "1"], &LONG[..]].concat());
-    let second = place.start(2, &[1, 2]);
-    told(&cluster(&[&first, &second], &["add", "2", &place.peer(2)]));
+    let second = fixture.start(2, &[1, 2]);
+    stdout_of(&cluster(
+        &[&first, &second],
+        &["add", "2", &fixture.peer(2)],
+    ));
     first.kill();
-    std::fs::remove_dir_all(place.data(1)).expect("removed");
-    let words = place.start_error(1, &[]);
+    std::fs::remove_dir_all(fixture.data(1)).expect("removed");
+    let words = fixture.start_error(1, &[]);
     assert!(words.contains("If the disk was lost"), "{words}");
 }
 
 /// Node 1 founded the cluster alone. It comes back without data, later it leaves for good, and others go on.
 #[test]
 fn initial_members_may_lose_their_disks_and_leave() {
-    let place = Cluster::new(4);
-    let first = place.start(1, &[]);
+    let fixture = Cluster::new(4);
+    let first = fixture.start(1, &[]);
     first.kv_out(&[&["put", "a", "1"], &LONG[..]].concat());
-    let second = place.start(2, &[1, 2]);
-    place.add_second(&first, &second);
-    let third = place.start(3, &[1, 2, 3]);
-    told(&cluster(
+    let second = fixture.start(2, &[1, 2]);
+    fixture.add_second(&first, &second);
+    let third = fixture.start(3, &[1, 2, 3]);
+    stdout_of(&cluster(
         &[&first, &second, &third],
-        &["add", "3", &place.peer(3)],
+        &["add", "3", &fixture.peer(3)],
     ));
     first.kill();
-    std::fs::remove_dir_all(place.data(1)).expect("removed");
-    let first = place.start(1, &[1, 2, 3]);
+    std::fs::remove_dir_all(fixture.data(1)).expect("removed");
+    let first = fixture.start(1, &[1, 2, 3]);
     assert_eq!(first.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
     // The new node is told only of those that stay.
-    let fourth = place.start(4, &[2, 3, 4]);
+    let fourth = fixture.start(4, &[2, 3, 4]);
     let all = [&first, &second, &third, &fourth];
-    told(&cluster(&all, &["replace", "1", "4", &place.peer(4)]));
+    stdout_of(&cluster(&all, &["replace", "1", "4", &fixture.peer(4)]));
     assert_eq!(fourth.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
     first.kill();
     third.kill();
-    std::fs::remove_dir_all(place.data(3)).expect("removed");
-    let third = place.start(3, &[2, 3, 4]);
+    std::fs::remove_dir_all(fixture.data(3)).expect("removed");
+    let third = fixture.start(3, &[2, 3, 4]);
     assert_eq!(third.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
 }
 
 /// The two old members are a majority of the cluster as it was before the recovery.
 #[test]
 fn data_that_a_cluster_went_on_without_are_not_served() {
-    let place = Cluster::new(3);
-    for node in place.three() {
+    let fixture = Cluster::new(3);
+    for node in fixture.three() {
         node.stop();
     }
-    told(&recover(&place.data(3), &["--accept-loss"]));
-    let alone = place.start(3, &[1, 2, 3]);
-    alone.kv_out(&[&["put", "a", "alone"], &LONG[..]].concat());
+    stdout_of(&recover(&fixture.data(3), &["--accept-loss"]));
+    let survivor = fixture.start(3, &[1, 2, 3]);
+    survivor.kv_out(&[&["put", "a", "alone"], &LONG[..]].concat());
     for node in 1..=2 {
-        let words = place.start_error(node, &[1, 2, 3]);
+        let words = fixture.start_error(node, &[1, 2, 3]);
         assert!(words.contains("without this directory's data"), "{words}");
     }
     // Together they would be a majority while the other one is away.
-    alone.stop();
+    survivor.stop();
     for node in 1..=2 {
-        place.start_error(node, &[1, 2, 3]);
+        fixture.start_error(node, &[1, 2, 3]);
     }
-    let alone = place.start(3, &[1, 2, 3]);
-    std::fs::remove_dir_all(place.data(1)).expect("removed");
-    let first = place.start(1, &[1, 2, 3]);
-    told(&cluster(&[&alone], &["add", "1", &place.peer(1)]));
+    let survivor = fixture.start(3, &[1, 2, 3]);
+    std::fs::remove_dir_all(fixture.data(1)).expect("removed");
+    let first = fixture.start(1, &[1, 2, 3]);
+    stdout_of(&cluster(&[&survivor], &["add", "1", &fixture.peer(1)]));
     let read = first.kv_out(&[&["get", "a"], &LONG[..]].concat());
     assert_eq!(read, "alone");
 }
 
 #[test]
 fn a_member_that_was_removed_by_mistake_is_taken_back_while_it_runs() {
-    let place = Cluster::new(3);
-    let mut nodes = place.three();
+    let fixture = Cluster::new(3);
+    let mut nodes = fixture.three();
     let all: Vec<&Engine> = nodes.iter().collect();
-    told(&cluster(&all, &["remove", "3"]));
-    let table = told(&cluster(&all, &["add", "3", &place.peer(3)]));
+    stdout_of(&cluster(&all, &["remove", "3"]));
+    let table = stdout_of(&cluster(&all, &["add", "3", &fixture.peer(3)]));
     assert!(table.contains("3     voter"), "{table}");
     nodes.remove(1).kill();
     nodes[0].kv_out(&[&["put", "a", "2"], &LONG[..]].concat());
@@ -238,50 +241,50 @@ fn a_member_that_was_removed_by_mistake_is_taken_back_while_it_runs() {
 
 #[test]
 fn a_start_without_peers_uses_those_of_the_last_one() {
-    let place = Cluster::new(3);
-    let mut nodes = place.three();
+    let fixture = Cluster::new(3);
+    let mut nodes = fixture.three();
     nodes.remove(1).stop();
-    let second = place.start(2, &[]);
+    let second = fixture.start(2, &[]);
     assert_eq!(second.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
 }
 
 /// Its disk was replaced, and its configuration was forgotten.
 #[test]
 fn a_member_does_not_begin_a_cluster_of_its_own() {
-    let place = Cluster::new(3);
-    let mut nodes = place.three();
+    let fixture = Cluster::new(3);
+    let mut nodes = fixture.three();
     nodes.remove(1).kill();
-    std::fs::remove_dir_all(place.data(2)).expect("removed");
-    let words = place.start_error(2, &[]);
+    std::fs::remove_dir_all(fixture.data(2)).expect("removed");
+    let words = fixture.start_error(2, &[]);
     assert!(words.contains("If the disk was lost"), "{words}");
-    let second = place.start(2, &[1, 2, 3]);
+    let second = fixture.start(2, &[1, 2, 3]);
     assert_eq!(second.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
 }
 
 #[test]
 fn a_removed_node_says_so_and_does_not_go_on_beside_the_others() {
-    let place = Cluster::new(3);
-    let mut nodes = place.three();
-    told(&cluster(&[&nodes[0]], &["remove", "3"]));
+    let fixture = Cluster::new(3);
+    let mut nodes = fixture.three();
+    stdout_of(&cluster(&[&nodes[0]], &["remove", "3"]));
     let third = nodes.remove(2);
     let timeout_flag = ["--timeout", "20s"];
-    let refused = third.kv(&[&["put", "a", "2"], &timeout_flag[..]].concat());
-    let words = String::from_utf8_lossy(&refused.stderr).into_owned();
+    let rejected = third.kv(&[&["put", "a", "2"], &timeout_flag[..]].concat());
+    let words = String::from_utf8_lossy(&rejected.stderr).into_owned();
     assert!(
         words.contains("no longer a member of the cluster"),
         "{words}"
     );
-    let table = told(&cluster(&[&third], &["status"]));
+    let table = stdout_of(&cluster(&[&third], &["status"]));
     assert!(table.contains("it was removed from the cluster"), "{table}");
     third.stop();
-    let refused = recover(&place.data(3), &["--accept-loss"]);
-    let words = String::from_utf8_lossy(&refused.stderr).into_owned();
+    let rejected = recover(&fixture.data(3), &["--accept-loss"]);
+    let words = String::from_utf8_lossy(&rejected.stderr).into_owned();
     assert!(
         words.contains("recover one of the members [1, 2]"),
         "{words}"
     );
-    told(&recover(&place.data(3), &["--accept-loss", "--removed"]));
-    let words = place.start_error(3, &[1, 2, 3]);
+    stdout_of(&recover(&fixture.data(3), &["--accept-loss", "--removed"]));
+    let words = fixture.start_error(3, &[1, 2, 3]);
     assert!(
         words.contains("the cluster is still running on nodes"),
         "{words}"
@@ -291,55 +294,55 @@ fn a_removed_node_says_so_and_does_not_go_on_beside_the_others() {
 /// The recovered node is told nobody's address, so it learns of the others only when they call it.
 #[test]
 fn a_recovery_by_mistake_does_not_harm_the_others() {
-    let place = Cluster::new(3);
-    let mut nodes = place.three();
+    let fixture = Cluster::new(3);
+    let mut nodes = fixture.three();
     nodes.remove(0).kill();
-    let careless = recover(&place.data(1), &[]);
+    let careless = recover(&fixture.data(1), &[]);
     let words = String::from_utf8_lossy(&careless.stderr).into_owned();
     assert!(words.contains("up to entry"), "{words}");
-    told(&recover(&place.data(1), &["--accept-loss"]));
-    let words = place.start_error(1, &[1]);
+    stdout_of(&recover(&fixture.data(1), &["--accept-loss"]));
+    let words = fixture.start_error(1, &[1]);
     assert!(words.contains("the cluster is still running"), "{words}");
     nodes[0].kv_out(&[&["put", "a", "2"], &LONG[..]].concat());
     for node in nodes {
         node.stop();
     }
-    let words = place.start_error(1, &[1]);
+    let words = fixture.start_error(1, &[1]);
     assert!(words.contains("recovered by mistake"), "{words}");
-    let others = [place.start(2, &[1, 2, 3]), place.start(3, &[1, 2, 3])];
-    std::fs::remove_dir_all(place.data(1)).expect("removed");
-    let first = place.start(1, &[1, 2, 3]);
+    let others = [fixture.start(2, &[1, 2, 3]), fixture.start(3, &[1, 2, 3])];
+    std::fs::remove_dir_all(fixture.data(1)).expect("removed");
+    let first = fixture.start(1, &[1, 2, 3]);
     assert_eq!(first.kv_out(&[&["get", "a"], &LONG[..]].concat()), "2");
     drop(others);
 }
 
 #[test]
 fn a_node_without_data_joins_a_cluster_that_was_recovered_after_its_first_start() {
-    let place = Cluster::new(3);
-    let first = place.start(1, &[]);
+    let fixture = Cluster::new(3);
+    let first = fixture.start(1, &[]);
     first.kv_out(&[&["put", "a", "1"], &LONG[..]].concat());
-    place.start(2, &[1, 2]).stop();
+    fixture.start(2, &[1, 2]).stop();
     first.stop();
-    told(&recover(&place.data(1), &["--accept-loss"]));
-    let first = place.start(1, &[]);
-    let second = place.start(2, &[1, 2]);
-    place.add_second(&first, &second);
+    stdout_of(&recover(&fixture.data(1), &["--accept-loss"]));
+    let first = fixture.start(1, &[]);
+    let second = fixture.start(2, &[1, 2]);
+    fixture.add_second(&first, &second);
 }
 
 #[test]
 fn of_two_recovered_nodes_the_one_with_the_newer_data_goes_on() {
-    let place = Cluster::new(3);
-    let mut nodes = place.three();
+    let fixture = Cluster::new(3);
+    let mut nodes = fixture.three();
     nodes.remove(2).kill();
     nodes[0].kv_out(&[&["put", "a", "2"], &LONG[..]].concat());
     for node in nodes {
         node.stop();
     }
-    told(&recover(&place.data(1), &["--accept-loss"]));
-    told(&recover(&place.data(3), &["--accept-loss"]));
+    stdout_of(&recover(&fixture.data(1), &["--accept-loss"]));
+    stdout_of(&recover(&fixture.data(3), &["--accept-loss"]));
     let newer = std::thread::scope(|scope| {
-        let newer = scope.spawn(|| place.start(1, &[1, 2, 3]));
-        let words = place.start_error(3, &[1, 2, 3]);
+        let newer = scope.spawn(|| fixture.start(1, &[1, 2, 3]));
+        let words = fixture.start_error(3, &[1, 2, 3]);
         assert!(words.contains("nodes [1] were also recovered"), "{words}");
         newer.join().expect("it starts")
     });
@@ -348,22 +351,22 @@ fn of_two_recovered_nodes_the_one_with_the_newer_data_goes_on() {
 
 /// Its first start names two initial members, because the single-node cluster is down.
 #[test]
-fn a_node_that_started_before_its_cluster_answered_joins_it() {
-    let place = Cluster::new(2);
-    let first = place.start(1, &[]);
+fn a_node_that_started_before_its_cluster_responded_joins_it() {
+    let fixture = Cluster::new(2);
+    let first = fixture.start(1, &[]);
     first.kv_out(&[&["put", "a", "1"], &LONG[..]].concat());
     first.stop();
-    let second = place.start(2, &[1, 2]);
-    let first = place.start(1, &[]);
-    place.add_second(&first, &second);
+    let second = fixture.start(2, &[1, 2]);
+    let first = fixture.start(1, &[]);
+    fixture.add_second(&first, &second);
 }
 
 #[test]
-fn a_node_whose_folder_is_removed_stops() {
-    let place = Cluster::new(1);
-    let node = place.start(1, &[]);
+fn a_node_whose_directory_is_removed_stops() {
+    let fixture = Cluster::new(1);
+    let node = fixture.start(1, &[]);
     node.kv_out(&[&["put", "a", "1"], &LONG[..]].concat());
-    std::fs::remove_dir_all(place.data(1)).expect("removed");
+    std::fs::remove_dir_all(fixture.data(1)).expect("removed");
     let (status, words) = node.wait();
     assert_eq!(status.code(), Some(1), "{words}");
     assert!(words.contains("no longer exists"), "{words}");
@@ -371,8 +374,8 @@ fn a_node_whose_folder_is_removed_stops() {
 
 #[test]
 fn a_node_without_a_leader_says_more_than_one_that_is_down() {
-    let place = Cluster::new(3);
-    let node = place.start(1, &[1, 2, 3]);
+    let fixture = Cluster::new(3);
+    let node = fixture.start(1, &[1, 2, 3]);
     let mut command = Command::new(ENGINE);
     command.args([
         "kv",
@@ -383,22 +386,22 @@ fn a_node_without_a_leader_says_more_than_one_that_is_down() {
         "--endpoint",
         &node.address,
     ]);
-    let told = command.args(["--endpoint", &place.peer(2)]).output();
-    let told = told.expect("the binary runs");
-    let words = String::from_utf8_lossy(&told.stderr);
-    assert_eq!(told.status.code(), Some(1), "{words}");
+    let output = command.args(["--endpoint", &fixture.peer(2)]).output();
+    let output = output.expect("the binary runs");
+    let words = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(1), "{words}");
     assert!(words.contains("error: No leader"), "{words}");
 }
 
 #[test]
 fn all_members_may_move_at_once() {
-    let mut place = Cluster::new(3);
-    let with_ledger = |place: &Cluster| -> Vec<Engine> {
+    let mut fixture = Cluster::new(3);
+    let with_ledger = |fixture: &Cluster| -> Vec<Engine> {
         let start = |node: usize| {
-            let mut arguments = place.arguments(node, &[1, 2, 3]);
+            let mut arguments = fixture.arguments(node, &[1, 2, 3]);
             arguments.extend(["--set".to_owned(), "ledger.enabled=true".into()]);
             let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-            Engine::start_with(&place.data(node), &arguments)
+            Engine::start_with(&fixture.data(node), &arguments)
         };
         (1..=3).map(start).collect()
     };
@@ -406,43 +409,43 @@ fn all_members_may_move_at_once() {
         let mut command = Command::new(ENGINE);
         command.args(["ledger", "open", account]).args(LONG);
         command.args(["--endpoint", &nodes[0].address]);
-        told(&command.output().expect("the binary runs"));
+        stdout_of(&command.output().expect("the binary runs"));
     };
-    let mut nodes = with_ledger(&place);
+    let mut nodes = with_ledger(&fixture);
     open(&nodes, "1");
     // The log knows where one of them is, since it has moved before.
     nodes.remove(0).kill();
-    place.ports[0] = free_ports(1)[0];
-    nodes.insert(0, place.start(1, &[1, 2, 3]));
-    told(&cluster(
+    fixture.ports[0] = free_ports(1)[0];
+    nodes.insert(0, fixture.start(1, &[1, 2, 3]));
+    stdout_of(&cluster(
         &[&nodes[1], &nodes[2]],
-        &["add", "1", &place.peer(1)],
+        &["add", "1", &fixture.peer(1)],
     ));
     nodes.into_iter().for_each(Engine::kill);
-    place.ports = free_ports(3);
-    let nodes = with_ledger(&place);
+    fixture.ports = free_ports(3);
+    let nodes = with_ledger(&fixture);
     open(&nodes, "2");
     nodes[1].out(&["cluster", "lead", "2"]);
     wait_for("the new address", || {
         nodes[1]
             .out(&["cluster", "status"])
-            .contains(&place.peer(1))
+            .contains(&fixture.peer(1))
     });
 }
 
 #[test]
 fn a_leader_whose_disk_hangs_has_an_alarm_and_transfers_all_groups() {
-    let place = Cluster::new(3);
+    let fixture = Cluster::new(3);
     // The disk of a process hangs while there is a file with its id.
     let hang = r#"char name[4096]; __builtin_sprintf(name, MARK "%d", getpid()); while (!access(name, F_OK)) usleep(10000);"#;
-    let (library, mark) = delayed_syncs(&place.folder, hang);
+    let (library, mark) = delayed_syncs(&fixture.directory, hang);
     let nodes = [1, 2, 3].map(|node| {
         let mut command = Command::new(ENGINE);
         command
             .args(["serve", "--set", "ledger.enabled=true", "--data"])
-            .arg(place.data(node));
+            .arg(fixture.data(node));
         command
-            .args(place.arguments(node, &[1, 2, 3]))
+            .args(fixture.arguments(node, &[1, 2, 3]))
             .env("LD_PRELOAD", &library);
         Engine::spawn(command)
     });
@@ -474,8 +477,8 @@ fn a_leader_whose_disk_hangs_has_an_alarm_and_transfers_all_groups() {
 
 #[test]
 fn a_watch_ends_at_a_member_that_is_removed_or_cut_off() {
-    let place = Cluster::new(3);
-    let mut nodes = place.three();
+    let fixture = Cluster::new(3);
+    let mut nodes = fixture.three();
     let watch = |node: &Engine| {
         let mut stream = TcpStream::connect(&node.address).expect("it listens");
         let request = b"GET /v1/kv/watch?prefix=z&from_revision=1 HTTP/1.0\r\n\r\n";
@@ -485,7 +488,7 @@ fn a_watch_ends_at_a_member_that_is_removed_or_cut_off() {
             .map(|line| line.expect("a line"))
     };
     let (cut_off, removed) = (watch(&nodes[0]), watch(&nodes[2]));
-    told(&cluster(&[&nodes[0]], &["remove", "3"]));
+    stdout_of(&cluster(&[&nodes[0]], &["remove", "3"]));
     nodes.remove(1).kill();
     for lines in [removed, cut_off] {
         // Beside the head, that is a minute of progress.
@@ -499,33 +502,33 @@ fn a_watch_ends_at_a_member_that_is_removed_or_cut_off() {
 
 #[test]
 fn a_backup_that_is_restored_on_two_peers_raises_an_alarm() {
-    let place = Cluster::new(2);
-    let backup = within(&place.folder, "backup");
-    Engine::start(&place.folder.path().join("old")).out(&["backup", &backup]);
+    let fixture = Cluster::new(2);
+    let backup = within(&fixture.directory, "backup");
+    Engine::start(&fixture.directory.path().join("old")).out(&["backup", &backup]);
     for node in ["1", "2"] {
-        let data = within(&place.folder, node);
+        let data = within(&fixture.directory, node);
         assert_eq!(
             run(&["restore", &backup, "--data", &data, "--id", node]).0,
             Some(0)
         );
     }
-    let first = place.start(1, &[1, 2]);
+    let first = fixture.start(1, &[1, 2]);
     // Told of the first, it would refuse to start, unless both start at the same moment.
-    let second = place.start(2, &[2]);
+    let second = fixture.start(2, &[2]);
     wait_for("an alarm", || first.alarms() == ["other-cluster"]);
     second.stop();
-    std::fs::remove_dir_all(place.data(2)).expect("removed");
-    let second = place.start(2, &[1, 2]);
+    std::fs::remove_dir_all(fixture.data(2)).expect("removed");
+    let second = fixture.start(2, &[1, 2]);
     wait_for("its end", || first.alarms().is_empty());
     first.out(&["kv", "put", "a", "1"]);
-    place.add_second(&first, &second);
+    fixture.add_second(&first, &second);
 }
 
 #[test]
 fn a_follower_reports_every_member_and_the_leaders_alarms() {
     let nodes = Cluster::new(3);
     let mut engines = nodes.three();
-    told(&cluster(
+    stdout_of(&cluster(
         &[&engines[0]],
         &[&["lead", "1"], &LONG[..]].concat(),
     ));
@@ -548,8 +551,8 @@ fn a_follower_reports_every_member_and_the_leaders_alarms() {
 
 #[test]
 fn a_removed_member_names_the_writes_that_only_it_holds() {
-    let place = Cluster::new(3);
-    let mut nodes = place.three();
+    let fixture = Cluster::new(3);
+    let mut nodes = fixture.three();
     let edit = |node: &Engine, target: &str| {
         let endpoint = Endpoint {
             address: node.address.parse().expect("an address"),
@@ -566,17 +569,20 @@ fn a_removed_member_names_the_writes_that_only_it_holds() {
     edit(&third, "/v1/documents/stranded?w=1");
     third.kill();
 
-    let [first, second] = [1, 2].map(|node| place.start(node, &[1, 2, 3]));
+    let [first, second] = [1, 2].map(|node| fixture.start(node, &[1, 2, 3]));
     let remove = [&["remove", "3"], &LONG[..]].concat();
-    told(&cluster(&[&first, &second], &remove));
-    let third = place.start(3, &[1, 2, 3]);
+    stdout_of(&cluster(&[&first, &second], &remove));
+    let third = fixture.start(3, &[1, 2, 3]);
     let has_alarm = || {
         let alarms = third.status()["alarms"].to_string();
         alarms.contains("was removed, and holds") && alarms.contains("stranded")
     };
     wait_for("the alarm", has_alarm);
 
-    told(&cluster(&[&first, &second], &["add", "3", &place.peer(3)]));
+    stdout_of(&cluster(
+        &[&first, &second],
+        &["add", "3", &fixture.peer(3)],
+    ));
     wait_for("the alarm to end", || !has_alarm());
     wait_for("the write to be committed", || {
         first.out(&["documents", "list"]).contains("stranded")

@@ -31,24 +31,24 @@ fn the_cluster_of_the_readme_comes_up_as_written() {
         ["cargo build --release --package holdfast-node --bin engine"]
     );
     assert_eq!(commands.len(), 4, "five commands in all: {commands:?}");
-    let folder = tempfile::tempdir().expect("a folder");
-    let data = folder.path().join("data").display().to_string();
+    let directory = tempfile::tempdir().expect("a folder");
+    let data = directory.path().join("data").display().to_string();
     let mut script = commands.join("\n");
-    for (written, here) in [
+    for (written, local) in [
         ("target/release/engine", ENGINE),
         ("127.0.0.1:749", &format!("127.0.0.1:{}", free_decade())),
         ("127.0.0.1:759", &format!("127.0.0.1:{}", free_decade())),
         ("/tmp/holdfast", &data),
     ] {
         assert!(script.contains(written), "{written} in {script}");
-        script = script.replace(written, here);
+        script = script.replace(written, local);
     }
     let script = format!("trap 'kill $(jobs -p); wait' EXIT\n{script}");
     let output = Command::new("bash").args(["-e", "-c", &script]).output();
     let output = output.expect("there is bash");
-    let told = String::from_utf8_lossy(&output.stdout);
+    let stdout = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{script}\n{output:?}");
-    assert_eq!(told, "revision 2\nhello", "{script}");
+    assert_eq!(stdout, "revision 2\nhello", "{script}");
 }
 
 fn root() -> PathBuf {

@@ -5,7 +5,7 @@ use crate::process::engine::ENGINE;
 use std::process::Command;
 
 #[test]
-fn promises_of_released_versions_are_kept() {
+fn promises_of_released_versions_still_hold() {
     // It guards stored data, so `--since` never leaves it out.
     if holdfast_fixtures::suite_left_out("released") {
         return;

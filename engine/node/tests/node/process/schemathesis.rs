@@ -21,10 +21,10 @@ fn schemathesis_finds_the_document_to_be_true() {
     let Some(program) = std::env::var_os("HOLDFAST_SCHEMATHESIS") else {
         return skip("the test with schemathesis: HOLDFAST_SCHEMATHESIS does not name it");
     };
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a folder");
     // No site that it makes up is crawled, and no such webhook is called.
     let own = ["--listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0"];
-    let data = folder.path().join("data");
+    let data = directory.path().join("data");
     let engine = Engine::start_with(
         &data,
         &[
@@ -43,7 +43,7 @@ fn schemathesis_finds_the_document_to_be_true() {
         .concat(),
     );
     engine.kv_out(&["list", "--timeout", "60s"]);
-    std::fs::write(folder.path().join("schemathesis.toml"), CONFIG).expect("a file");
+    std::fs::write(directory.path().join("schemathesis.toml"), CONFIG).expect("a file");
     let mut command = Command::new(program);
     command
         .args(["run", "--phases", "fuzzing", "--max-examples", "20"])
@@ -56,9 +56,9 @@ fn schemathesis_finds_the_document_to_be_true() {
         ])
         .args(["--checks", CHECKS, "--exclude-path-regex", LEFT_OUT])
         .arg(format!("http://{}/openapi.json", engine.address))
-        .current_dir(folder.path());
+        .current_dir(directory.path());
     let output = command.output().expect("it runs");
-    let told = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success(), "{told}");
-    assert!(told.contains("Tested: "), "{told}");
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{stdout}");
+    assert!(stdout.contains("Tested: "), "{stdout}");
 }

@@ -1,7 +1,7 @@
 //! The engine under a supervisor: checks before a start, notifications, errors that say what to do.
 
 use crate::process::engine::{
-    ANY_PORTS, ENGINE, Engine, delayed_syncs, refused_start, run, succeed, wait_for, within,
+    ANY_PORTS, ENGINE, Engine, delayed_syncs, failed_start, run, succeed, wait_for, within,
 };
 use holdfast_fixtures::skip;
 use std::{
@@ -19,14 +19,14 @@ fn serve(data: &str) -> Command {
 }
 
 #[test]
-fn systemd_is_told_and_the_folder_is_private() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let (socket, data) = (within(&folder, "notify"), within(&folder, "data"));
+fn systemd_is_notified_and_the_directory_is_private() {
+    let directory = tempfile::tempdir().expect("a folder");
+    let (socket, data) = (within(&directory, "notify"), within(&directory, "data"));
     let systemd = UnixDatagram::bind(&socket).expect("a socket");
     systemd
         .set_read_timeout(Some(Duration::from_secs(60)))
         .expect("set");
-    let told = || {
+    let receive = || {
         let mut buffer = [0; 200];
         let length = systemd.recv(&mut buffer).expect("a notification");
         String::from_utf8_lossy(&buffer[..length]).into_owned()
@@ -37,7 +37,7 @@ fn systemd_is_told_and_the_folder_is_private() {
     let mut command = serve(&data);
     command.env("NOTIFY_SOCKET", &socket);
     let node = Engine::spawn(command);
-    assert!(told().starts_with("READY=1\n"));
+    assert!(receive().starts_with("READY=1\n"));
     for name in ["", "identity", "tables.db", "replica/log"] {
         let mode = Path::new(&data)
             .join(name)
@@ -55,15 +55,15 @@ fn systemd_is_told_and_the_folder_is_private() {
             .env("HOLDFAST_ENDPOINT", &node.address),
     );
     node.stop();
-    assert_eq!(told(), "STOPPING=1");
+    assert_eq!(receive(), "STOPPING=1");
 }
 
 #[test]
 fn a_check_changes_nothing_and_finds_what_a_start_would() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let data = within(&folder, "data");
+    let directory = tempfile::tempdir().expect("a folder");
+    let data = within(&directory, "data");
     assert!(succeed(serve(&data).arg("--check")).starts_with("ok: node 1"));
-    assert_eq!(fs::read_dir(&folder).expect("there").count(), 0);
+    assert_eq!(fs::read_dir(&directory).expect("there").count(), 0);
     let _running = Engine::start(Path::new(&data));
     succeed(serve(&data).arg("--check"));
     for (arguments, expected) in [
@@ -85,14 +85,14 @@ fn a_check_changes_nothing_and_finds_what_a_start_would() {
 
 #[test]
 fn a_start_that_fails_says_what_to_do_also_in_json() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let (data, file) = (within(&folder, "data"), within(&folder, "file"));
-    let taken = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
-    let taken = taken.local_addr().expect("an address").to_string();
+    let directory = tempfile::tempdir().expect("a folder");
+    let (data, file) = (within(&directory, "data"), within(&directory, "file"));
+    let occupied = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    let occupied = occupied.local_addr().expect("an address").to_string();
     fs::write(&file, "[node]\ndata = “x”").expect("written");
     for (arguments, expected) in [
         (
-            &["--data", &data, "--listen", &taken][..],
+            &["--data", &data, "--listen", &occupied][..],
             "Another program or node is using that address",
         ),
         (
@@ -102,7 +102,7 @@ fn a_start_that_fails_says_what_to_do_also_in_json() {
                 "--listen",
                 "127.0.0.1:0",
                 "--peer-listen",
-                &taken,
+                &occupied,
             ],
             "--peer-listen",
         ),
@@ -121,15 +121,15 @@ fn a_start_that_fails_says_what_to_do_also_in_json() {
     }
     Engine::start(Path::new(&data)).stop();
     fs::write(Path::new(&data).join("tables.db"), [7; 8192]).expect("written");
-    let (_, words) = refused_start(Path::new(&data), &[]);
+    let (_, words) = failed_start(Path::new(&data), &[]);
     assert!(words.contains("engine restore"), "{words}");
 }
 
 #[test]
 fn a_slow_disk_is_in_log_status_and_metrics() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let (library, mark) = delayed_syncs(&folder, "if (!access(MARK, F_OK)) usleep(600000);");
-    let mut command = serve(&within(&folder, "data"));
+    let directory = tempfile::tempdir().expect("a folder");
+    let (library, mark) = delayed_syncs(&directory, "if (!access(MARK, F_OK)) usleep(600000);");
+    let mut command = serve(&within(&directory, "data"));
     command.env("LD_PRELOAD", library);
     let node = Engine::spawn(command);
     fs::write(&mark, "").expect("written");
@@ -150,7 +150,7 @@ fn a_slow_disk_is_in_log_status_and_metrics() {
 
 #[test]
 fn it_stops_in_order_as_process_1() {
-    let alone = [
+    let unshare_flags = [
         "--user",
         "--map-root-user",
         "--pid",
@@ -158,18 +158,18 @@ fn it_stops_in_order_as_process_1() {
         "--kill-child",
     ];
     if !Command::new("unshare")
-        .args(alone)
+        .args(unshare_flags)
         .arg("true")
         .output()
         .is_ok_and(|ended| ended.status.success())
     {
         return skip("the engine as process 1: this machine gives no namespace for processes");
     }
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a folder");
     let mut command = Command::new("unshare");
     command
-        .args(alone)
-        .args([ENGINE, "serve", "--data", &within(&folder, "data")])
+        .args(unshare_flags)
+        .args([ENGINE, "serve", "--data", &within(&directory, "data")])
         .args(ANY_PORTS);
     let node = Engine::spawn(command);
     wait_for("a leader", || node.alarms().is_empty());

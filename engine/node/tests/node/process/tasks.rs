@@ -5,12 +5,12 @@ use std::fs;
 
 #[test]
 fn a_failing_task_is_listed_until_it_recovers() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let inbox = within(&folder, "inbox");
+    let directory = tempfile::tempdir().expect("a folder");
+    let inbox = within(&directory, "inbox");
     fs::write(&inbox, "not a directory").expect("written");
     let setting = format!("--set=payouts.inbox={inbox}");
     let options = [&ANY_PORTS[..], &["--set=ledger.enabled=true", &setting]].concat();
-    let node = Engine::start_with(&folder.path().join("data"), &options);
+    let node = Engine::start_with(&directory.path().join("data"), &options);
 
     let account = ["--name=Shop", "--iban=DE89370400440532013000"];
     node.out(&[&["payouts", "set-account", "main"], &account[..]].concat());

@@ -1,6 +1,6 @@
 //! Metrics, alert rules, the slow-request log and traces.
 
-use crate::process::engine::{ANY_PORTS, Engine, refused_start, succeed, wait_for};
+use crate::process::engine::{ANY_PORTS, Engine, failed_start, succeed, wait_for};
 use holdfast_fixtures::skip;
 use serde_json::{Value, json};
 use std::{
@@ -241,7 +241,7 @@ fn invalid_telemetry_settings_are_rejected() {
         "telemetry.sample_percent=5",
         "telemetry.sample_percent=101",
     ] {
-        let (code, message) = refused_start(directory.path(), &["--set", setting]);
+        let (code, message) = failed_start(directory.path(), &["--set", setting]);
         let key = setting.split('=').next().expect("a key");
         assert!(code == Some(2) && message.contains(key), "{message}");
     }

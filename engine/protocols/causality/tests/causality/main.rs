@@ -34,8 +34,8 @@ fn histories_with_known_results_come_out_right() {
             let text = |name: &str| step[name].as_str().unwrap_or_default().to_owned();
             let context = seen(step, &contexts);
             let source = servers.get(&text("from")).cloned().unwrap_or_default();
-            let place = if text("do") == "copy" { "to" } else { "at" };
-            let server = servers.entry(text(place)).or_default();
+            let field = if text("do") == "copy" { "to" } else { "at" };
+            let server = servers.entry(text(field)).or_default();
             match step["do"].as_str() {
                 Some("put") => {
                     let mut clock = server.context();
@@ -73,12 +73,12 @@ proptest! {
             (false, true) => Some(Ordering::Greater),
             (false, false) => None,
         };
-        let (one, other) = (Clock::from(a), Clock::from(b));
-        prop_assert_eq!(one.partial_cmp(&other), order);
-        let (mut all, mut common) = (one.clone(), one.clone());
+        let (left, other) = (Clock::from(a), Clock::from(b));
+        prop_assert_eq!(left.partial_cmp(&other), order);
+        let (mut all, mut common) = (left.clone(), left.clone());
         all.merge(&other);
         common.meet(&other);
-        prop_assert!(all >= one && all >= other && common <= one && common <= other);
+        prop_assert!(all >= left && all >= other && common <= left && common <= other);
     }
 
     #[test]
@@ -120,7 +120,7 @@ fn hybrid_times_follow_causes_and_not_a_clock_that_is_far_ahead() {
         wall: 9_000,
         count: 0,
     };
-    let refused = clock.receive(5_000, future).expect_err("too far ahead");
-    assert_eq!((refused.ahead_ns, refused.bound_ns), (4_000, 1_000));
+    let error = clock.receive(5_000, future).expect_err("too far ahead");
+    assert_eq!((error.ahead_ns, error.bound_ns), (4_000, 1_000));
     assert!(clock.tick(5_950) < future, "our clock did not move");
 }

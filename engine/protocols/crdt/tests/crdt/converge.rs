@@ -1,6 +1,6 @@
 //! Copies that have the same edits are equal to the last byte, in whatever order the edits came and however often.
 
-use holdfast_crdt::{Any, Document, Order, Place, Shape, StateVector};
+use holdfast_crdt::{Any, Document, Order, Shape, StateVector, TypeRef};
 use rand_chacha::{
     ChaCha8Rng,
     rand_core::{RngCore, SeedableRng},
@@ -19,7 +19,7 @@ struct History {
     copies: Vec<Copy>,
     updates: Vec<Vec<u8>>,
     /// Texts, arrays and maps that somebody made.
-    places: [Vec<Place>; 3],
+    types: [Vec<TypeRef>; 3],
 }
 
 const WORDS: [&str; 8] = ["a", "lamp", " ", "🙂", "zwölf", "b", "\n", "👩‍👩‍👧"];
@@ -37,7 +37,7 @@ impl History {
             rng,
             copies: (0..copies).map(copy).collect(),
             updates: Vec::new(),
-            places: ["text", "array", "map"].map(|name| vec![Place::from(name)]),
+            types: ["text", "array", "map"].map(|name| vec![TypeRef::from(name)]),
         }
     }
 
@@ -46,58 +46,58 @@ impl History {
     }
 
     /// Somebody changes something.
-    fn edit(&mut self, who: usize) {
+    fn edit(&mut self, replica: usize) {
         let kind = [0, 0, 0, 1, 1, 2, 2][self.draw(7) as usize];
-        let place = self.draw(self.places[kind].len() as u32) as usize;
-        let place = self.places[kind][place].clone();
-        let length = self.copies[who].document.length(&place);
+        let target = self.draw(self.types[kind].len() as u32) as usize;
+        let target = self.types[kind][target].clone();
+        let length = self.copies[replica].document.length(&target);
         let at = self.draw(length + 1);
         let some = self.draw((length - at).min(6) + 1);
-        let (what, number) = (self.draw(10), self.draw(1_000));
-        let copy = &mut self.copies[who];
+        let (action, number) = (self.draw(10), self.draw(1_000));
+        let copy = &mut self.copies[replica];
         let mut edit = copy.document.edit(copy.client);
-        let new = match (kind, what) {
-            (_, 0..3) if kind < 2 => edit.delete(&place, at, some).map(|()| None),
+        let new = match (kind, action) {
+            (_, 0..3) if kind < 2 => edit.delete(&target, at, some).map(|()| None),
             (0, 3..5) => {
                 let value = [json!(true), json!(null), json!("red")][number as usize % 3].clone();
                 let name = ["bold", "color"][number as usize % 2];
-                edit.mark(&place, at, some, name, &value).map(|()| None)
+                edit.mark(&target, at, some, name, &value).map(|()| None)
             }
             (0, _) => {
                 let word = WORDS[number as usize % WORDS.len()];
-                edit.write(&place, at, word).map(|()| None)
+                edit.write(&target, at, word).map(|()| None)
             }
             (1, 9) => {
                 let shape = [Shape::Text, Shape::Array, Shape::Map][number as usize % 3];
-                let new = edit.push_type(&place, at, shape);
+                let new = edit.push_type(&target, at, shape);
                 new.map(|new| Some((number as usize % 3, new)))
             }
             (1, _) => {
                 let values = [Any::Number(f64::from(number)), Any::Bool(true)];
-                edit.push(&place, at, &values[..1 + number as usize % 2])
+                edit.push(&target, at, &values[..1 + number as usize % 2])
                     .map(|()| None)
             }
             (_, 0..2) => edit
-                .unset(&place, WORDS[number as usize % 3])
+                .unset(&target, WORDS[number as usize % 3])
                 .map(|()| None),
             (_, 2) => {
-                let new = edit.set_type(&place, "list", Shape::Array);
+                let new = edit.set_type(&target, "list", Shape::Array);
                 new.map(|new| Some((1, new)))
             }
             _ => {
                 let value = Any::Number(f64::from(number));
-                edit.set(&place, WORDS[number as usize % 3], &value)
+                edit.set(&target, WORDS[number as usize % 3], &value)
                     .map(|()| None)
             }
         };
         // It may have been deleted, or not be there yet.
         if let Ok(Some((kind, new))) = new {
-            self.places[kind].push(new);
+            self.types[kind].push(new);
         }
         if let Some(update) = edit.finish() {
             self.updates.push(update);
             for (other, copy) in self.copies.iter_mut().enumerate() {
-                if other != who {
+                if other != replica {
                     copy.coming.push(self.updates.len() - 1);
                 }
             }
@@ -105,11 +105,11 @@ impl History {
     }
 
     /// Some edits of others arrive, in any order, and some of them again later.
-    fn deliver(&mut self, who: usize, count: usize) {
-        for _ in 0..count.min(self.copies[who].coming.len()) {
-            let next = self.draw(self.copies[who].coming.len() as u32) as usize;
+    fn deliver(&mut self, replica: usize, count: usize) {
+        for _ in 0..count.min(self.copies[replica].coming.len()) {
+            let next = self.draw(self.copies[replica].coming.len() as u32) as usize;
             let again = self.draw(10) == 0;
-            let copy = &mut self.copies[who];
+            let copy = &mut self.copies[replica];
             let update = match again {
                 true => copy.coming[next],
                 false => copy.coming.swap_remove(next),
@@ -124,47 +124,47 @@ impl History {
 fn check(seed: u64, order: Order) {
     let mut history = History::new(seed, order);
     for _ in 0..30 + history.draw(80) {
-        let who = history.draw(history.copies.len() as u32) as usize;
-        history.edit(who);
-        let (who, count) = (history.draw(history.copies.len() as u32), history.draw(6));
-        history.deliver(who as usize, count as usize);
+        let replica = history.draw(history.copies.len() as u32) as usize;
+        history.edit(replica);
+        let (replica, count) = (history.draw(history.copies.len() as u32), history.draw(6));
+        history.deliver(replica as usize, count as usize);
         // Or a copy asks another for all that it lacks.
         if history.draw(20) == 0 {
-            let (one, other) = (
-                who as usize,
+            let (source, other) = (
+                replica as usize,
                 history.draw(history.copies.len() as u32) as usize,
             );
-            let known = history.copies[one].document.state_vector();
+            let known = history.copies[source].document.state_vector();
             let update = history.copies[other].document.encode(&known);
-            history.copies[one]
+            history.copies[source]
                 .document
                 .apply(&update)
                 .expect("an update");
         }
     }
     let mut ends = Vec::new();
-    for who in 0..history.copies.len() {
-        while !history.copies[who].coming.is_empty() {
-            history.deliver(who, 1);
+    for replica in 0..history.copies.len() {
+        while !history.copies[replica].coming.is_empty() {
+            history.deliver(replica, 1);
         }
-        let document = &history.copies[who].document;
+        let document = &history.copies[replica].document;
         document.check();
         assert_eq!(document.waiting().count(), 0, "seed {seed}");
-        let held: Vec<_> = document
+        let contents: Vec<_> = document
             .roots()
             .map(|(name, _)| document.read(&name.into(), None))
             .collect();
         ends.push((
             document.state_vector(),
-            held,
+            contents,
             document.encode(&StateVector::default()),
         ));
     }
-    let mut whole = Document::new(order);
-    whole.apply(&ends[0].2).expect("an update");
-    whole.check();
+    let mut merged = Document::new(order);
+    merged.apply(&ends[0].2).expect("an update");
+    merged.check();
     assert_eq!(
-        whole.encode(&StateVector::default()),
+        merged.encode(&StateVector::default()),
         ends[0].2,
         "seed {seed}, loaded"
     );

@@ -1,9 +1,9 @@
 //! Changes since an earlier state, and places that stay beside their character.
 
-use holdfast_crdt::{Changed, Document, Edit, Place, StateVector};
+use holdfast_crdt::{Changed, Document, Edit, StateVector, TypeRef};
 
 /// A copy of a document as it is loaded from storage.
-fn kept(document: &Document) -> Document {
+fn reloaded(document: &Document) -> Document {
     let mut copy = Document::default();
     let all = document.encode(&StateVector::default());
     copy.apply(&all).expect("an update");
@@ -17,8 +17,8 @@ fn edit(document: &mut Document, author: u64, edit: impl FnOnce(&mut Edit<'_>)) 
 }
 
 #[test]
-fn changes_are_told_by_character() {
-    let text = Place::from("text");
+fn changes_are_reported_by_character() {
+    let text = TypeRef::from("text");
     let mut document = Document::default();
     edit(&mut document, 1, |edit| {
         edit.write(&text, 0, "Hello 🙂 world, all").expect("a text")
@@ -26,7 +26,7 @@ fn changes_are_told_by_character() {
     edit(&mut document, 2, |edit| {
         edit.delete(&text, 14, 5).expect("a piece")
     });
-    let earlier = kept(&document);
+    let earlier = reloaded(&document);
     edit(&mut document, 2, |edit| {
         edit.delete(&text, 0, 5).expect("a piece");
         edit.write(&text, 0, "Good").expect("a text");
@@ -35,14 +35,14 @@ fn changes_are_told_by_character() {
         edit.write(&text, 8, "world").expect("a text");
         edit.write(&text, 13, "!").expect("a text");
     });
-    let changed = kept(&document).changes_since(&earlier, &text);
-    let is = |piece: &Changed| match piece {
+    let changed = reloaded(&document).changes_since(&earlier, &text);
+    let is = |change: &Changed| match change {
         Changed::Kept(text) => text.clone(),
         Changed::Inserted(text) => format!("+{text}+"),
         Changed::Deleted(text) => format!("-{text}-"),
     };
-    let told: String = changed.iter().map(is).collect();
-    assert_eq!(told, "+Good+-Hello- 🙂 +world!+-world-");
+    let rendered: String = changed.iter().map(is).collect();
+    assert_eq!(rendered, "+Good+-Hello- 🙂 +world!+-world-");
     assert_eq!(
         earlier.changes_since(&earlier, &text),
         [Changed::Kept("Hello 🙂 world".to_owned())]
@@ -52,7 +52,7 @@ fn changes_are_told_by_character() {
 
 #[test]
 fn an_anchor_stays_beside_its_character() {
-    let text = Place::from("text");
+    let text = TypeRef::from("text");
     let mut document = Document::default();
     edit(&mut document, 1, |edit| {
         edit.write(&text, 0, "one two").expect("a text")
@@ -61,7 +61,7 @@ fn an_anchor_stays_beside_its_character() {
     edit(&mut document, 2, |edit| {
         edit.write(&text, 0, "zero 🙂 ").expect("a text")
     });
-    let document = kept(&document);
+    let document = reloaded(&document);
     assert_eq!(document.position(&two), Some(12));
     assert_eq!(document.position(&end), Some(15));
     let mut shorter = document.clone();
@@ -79,7 +79,7 @@ fn an_anchor_stays_beside_its_character() {
 
 #[test]
 fn an_author_undoes_and_does_again_while_others_write() {
-    let (text, map) = (Place::from("text"), Place::from("map"));
+    let (text, map) = (TypeRef::from("text"), TypeRef::from("map"));
     let mut document = Document::default();
     edit(&mut document, 1, |edit| {
         edit.write(&text, 0, "Hello world").expect("a text");

@@ -6,7 +6,7 @@
 )]
 
 use flate2::read::GzDecoder;
-use holdfast_crdt::{Document, Order, Place};
+use holdfast_crdt::{Document, Order, TypeRef};
 use serde::Deserialize;
 use std::{collections::BTreeSet, fs::File};
 
@@ -45,13 +45,14 @@ impl Transaction {
 
 /// Replays a history: every transaction on a copy that has only what it builds on.
 fn replay(history: &History, order: Order) -> Document {
-    let text = Place::from("text");
+    let text = TypeRef::from("text");
     let mut updates: Vec<Vec<u8>> = Vec::new();
     let mut known: Vec<BTreeSet<usize>> = Vec::new();
     for transaction in &history.txns {
         let mut before = BTreeSet::new();
         for event in &transaction.parents {
-            let holds = |one: &Transaction| (one.span.0..one.span.1).contains(event);
+            let holds =
+                |candidate: &Transaction| (candidate.span.0..candidate.span.1).contains(event);
             let parent = history
                 .txns
                 .iter()
@@ -102,12 +103,12 @@ fn histories_end_in_the_order_of_fugue() {
 #[test]
 fn a_right_neighbour_counts_only_behind_the_same_unit() {
     let transaction =
-        |span: (usize, usize), parents: &[usize], agent: &str, place, text: &str| Transaction {
+        |span: (usize, usize), parents: &[usize], agent: &str, position, text: &str| Transaction {
             span,
             parents: parents.to_vec(),
             agent: agent.to_owned(),
             seq_start: span.0 as u64,
-            ops: vec![(place, 0, text.to_owned())],
+            ops: vec![(position, 0, text.to_owned())],
         };
     let history = History {
         txns: vec![

@@ -1,6 +1,6 @@
 //! JSON that JavaScript writes and `serde_json` does not parse: it is readable, and stays as it was written.
 
-use holdfast_crdt::{Any, Document, Held, Marks, StateVector, Wins, put_buffer};
+use holdfast_crdt::{Any, Content, Document, Marks, StateVector, Wins, put_buffer};
 use serde_json::{Value, json};
 
 const JSON: u8 = 2;
@@ -51,13 +51,13 @@ fn embeds_marks_and_legacy_values_are_readable() {
         append(&mut document, EMBED, &[text]);
         append(&mut document, JSON, &[text]);
 
-        let Some(Held::Text(pieces)) = document.read(&"text".into(), None) else {
+        let Some(Content::Text(spans)) = document.read(&"text".into(), None) else {
             panic!("not a text");
         };
-        assert_eq!(pieces.len(), 2);
-        for piece in pieces {
-            assert_eq!(piece.held, Held::Value(Any::from(&expected)));
-            assert_eq!(piece.marks["comment"], expected);
+        assert_eq!(spans.len(), 2);
+        for span in spans {
+            assert_eq!(span.held, Content::Value(Any::from(&expected)));
+            assert_eq!(span.marks["comment"], expected);
         }
     }
 }

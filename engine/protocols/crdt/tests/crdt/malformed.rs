@@ -1,15 +1,15 @@
 //! Bytes from outside: refused, or taken in without harm.
 
-use holdfast_crdt::{Document, Id, Place, Shape, StateVector};
+use holdfast_crdt::{Document, Id, Shape, StateVector, TypeRef};
 use proptest::{collection::vec, prelude::*};
 
 /// An update with something of every kind.
 fn sample() -> Vec<u8> {
     let mut document = Document::default();
     let (text, array, map) = (
-        Place::from("text"),
-        Place::from("array"),
-        Place::from("map"),
+        TypeRef::from("text"),
+        TypeRef::from("array"),
+        TypeRef::from("map"),
     );
     let mut edit = document.edit(7);
     edit.write(&text, 0, "lamp \u{1f642}").expect("it is there");
@@ -29,9 +29,9 @@ fn sample() -> Vec<u8> {
 /// Whatever was taken in, the document still works.
 fn check(document: &mut Document) {
     document.check();
-    let roots: Vec<Place> = document.roots().map(|(name, _)| name.into()).collect();
-    for place in &roots {
-        document.read(place, None);
+    let roots: Vec<TypeRef> = document.roots().map(|(name, _)| name.into()).collect();
+    for type_ref in &roots {
+        document.read(type_ref, None);
     }
     let mut edit = document.edit(1 << 40);
     edit.write(&"text".into(), 0, "on").expect("it is there");
@@ -57,9 +57,9 @@ proptest! {
     #[test]
     fn updates_with_other_bytes(changes in vec((any::<prop::sample::Index>(), any::<u8>()), 1..4), twice in any::<bool>()) {
         let mut bytes = sample();
-        for (place, byte) in changes {
-            let place = place.index(bytes.len());
-            bytes[place] = byte;
+        for (position, byte) in changes {
+            let position = position.index(bytes.len());
+            bytes[position] = byte;
         }
         let mut document = Document::default();
         if twice {
@@ -73,11 +73,11 @@ proptest! {
 #[test]
 fn types_in_types_without_end_are_read_to_a_depth() {
     let mut document = Document::default();
-    let mut place = Place::from("array");
+    let mut type_ref = TypeRef::from("array");
     let mut edit = document.edit(1);
     for _ in 0..100_000 {
-        place = edit
-            .push_type(&place, 0, Shape::Array)
+        type_ref = edit
+            .push_type(&type_ref, 0, Shape::Array)
             .expect("it is there");
     }
     edit.finish();
@@ -86,7 +86,7 @@ fn types_in_types_without_end_are_read_to_a_depth() {
     edit.delete(&"array".into(), 0, 1).expect("it is there");
     edit.finish();
     assert_eq!(
-        document.length(&Place::Unit(Id {
+        document.length(&TypeRef::Unit(Id {
             client: 1,
             clock: 5
         })),

@@ -1,6 +1,6 @@
 //! Nodes as JSON, and restores.
 
-use holdfast_crdt::{Any, Document, Edit, Held, Place, StateVector};
+use holdfast_crdt::{Any, Content, Document, Edit, StateVector, TypeRef};
 use rand_chacha::{
     ChaCha8Rng,
     rand_core::{RngCore, SeedableRng},
@@ -50,10 +50,10 @@ fn random_node(rng: &mut ChaCha8Rng, depth: u32) -> Value {
 }
 
 /// Removes the ids from a node, and collects them with their shapes.
-fn take_ids(node: &mut Value, ids: &mut Vec<(Place, String)>) {
+fn take_ids(node: &mut Value, ids: &mut Vec<(TypeRef, String)>) {
     if let Some(id) = node.as_object_mut().and_then(|fields| fields.remove("id")) {
         ids.push((
-            Place::parse_id(id.as_str().unwrap()).unwrap(),
+            TypeRef::parse_id(id.as_str().unwrap()).unwrap(),
             node["$yjs"].as_str().unwrap().to_owned(),
         ));
     }
@@ -65,31 +65,33 @@ fn take_ids(node: &mut Value, ids: &mut Vec<(Place, String)>) {
 }
 
 /// Returns the content without ids, and all types.
-fn content(document: &Document) -> (Value, Vec<(Place, String)>) {
-    let mut places = vec![
+fn content(document: &Document) -> (Value, Vec<(TypeRef, String)>) {
+    let mut types = vec![
         ("list".into(), "array".to_owned()),
         ("map".into(), "map".to_owned()),
     ];
     let mut content = json!(ROOTS.map(|root| document.node(root)));
-    take_ids(&mut content, &mut places);
-    (content, places)
+    take_ids(&mut content, &mut types);
+    (content, types)
 }
 
 fn change_randomly(edit: &mut Edit<'_>, rng: &mut ChaCha8Rng) {
-    let (_, places) = content(edit.document());
-    let (place, shape) = &places[below(rng, places.len() as u32) as usize];
-    let length = edit.document().length(place);
+    let (_, types) = content(edit.document());
+    let (type_ref, shape) = &types[below(rng, types.len() as u32) as usize];
+    let length = edit.document().length(type_ref);
     let at = below(rng, length + 1);
     let key = ["a", "b"][below(rng, 2) as usize];
     match (shape.as_str(), below(rng, 4)) {
-        ("map", 0) => edit.unset(place, key).unwrap(),
-        ("map", _) => edit.set_node(place, key, &random_node(rng, 2)).unwrap(),
-        (_, 0) => edit.delete(place, at, below(rng, length - at + 1)).unwrap(),
-        ("text" | "xml_text", 1) => edit
-            .mark(place, at, length - at, "bold", &json!(true))
+        ("map", 0) => edit.unset(type_ref, key).unwrap(),
+        ("map", _) => edit.set_node(type_ref, key, &random_node(rng, 2)).unwrap(),
+        (_, 0) => edit
+            .delete(type_ref, at, below(rng, length - at + 1))
             .unwrap(),
-        ("text" | "xml_text", _) => edit.write(place, at, "new").unwrap(),
-        _ => edit.push_node(place, at, &random_xml(rng, 2)).unwrap(),
+        ("text" | "xml_text", 1) => edit
+            .mark(type_ref, at, length - at, "bold", &json!(true))
+            .unwrap(),
+        ("text" | "xml_text", _) => edit.write(type_ref, at, "new").unwrap(),
+        _ => edit.push_node(type_ref, at, &random_xml(rng, 2)).unwrap(),
     }
 }
 
@@ -185,6 +187,6 @@ fn nested_texts_are_serialized_and_typed_markup_is_escaped() {
     let expected = r#"buy <link href="&quot;&amp;">&lt;b&gt;milk&lt;/b&gt;</link>"#;
     assert_eq!(
         document.read_escaped("root"),
-        Some(Held::Xml(expected.to_owned()))
+        Some(Content::Xml(expected.to_owned()))
     );
 }

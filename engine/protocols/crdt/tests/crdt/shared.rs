@@ -17,22 +17,22 @@ impl Copies {
 
     fn edit<T>(&mut self, copy: usize, edit: impl FnOnce(&mut Edit<'_>) -> T) -> T {
         let mut open = self.0[copy].edit(copy as u64 + 1);
-        let made = edit(&mut open);
+        let result = edit(&mut open);
         open.finish();
-        made
+        result
     }
 
     /// All get what they lack.
     fn meet(&mut self) -> &Document {
-        for one in 0..self.0.len() {
+        for copy in 0..self.0.len() {
             for other in 0..self.0.len() {
-                let known = self.0[one].state_vector();
+                let known = self.0[copy].state_vector();
                 let update = self.0[other].encode(&known);
-                self.0[one].apply(&update).expect("an update");
+                self.0[copy].apply(&update).expect("an update");
             }
         }
         let state = |document: &Document| document.encode(&StateVector::default());
-        assert!(self.0.iter().all(|one| state(one) == state(&self.0[0])));
+        assert!(self.0.iter().all(|copy| state(copy) == state(&self.0[0])));
         &self.0[0]
     }
 }
@@ -47,13 +47,16 @@ fn nothing_that_is_counted_at_the_same_time_is_lost() {
         });
         copies.edit(copy, |edit| edit.count("likes/2", 1).expect("a sum"));
     }
-    let met = copies.meet();
-    assert_eq!((met.counter("likes"), met.counter("likes/2")), (-6, 3));
+    let merged = copies.meet();
     assert_eq!(
-        met.shared("$counters"),
+        (merged.counter("likes"), merged.counter("likes/2")),
+        (-6, 3)
+    );
+    assert_eq!(
+        merged.shared("$counters"),
         Some(json!({"likes": -6, "likes/2": 3}))
     );
-    assert_eq!(met.counter("lik"), 0);
+    assert_eq!(merged.counter("lik"), 0);
     let far = copies.edit(0, |edit| edit.count("likes", 1 << 54));
     assert_eq!(far, Err(EditError::TooMuch));
     // A client of Yjs may put a number there that is nobody's sum.
@@ -89,9 +92,12 @@ fn of_an_addition_and_a_removal_at_the_same_time_the_chosen_one_wins() {
             edit.turn("on", false, wins);
             edit.remove("tags", &red, wins);
         });
-        let met = copies.meet();
+        let merged = copies.meet();
         assert_eq!(
-            (met.flag("on", wins), met.has_element("tags", &red, wins)),
+            (
+                merged.flag("on", wins),
+                merged.has_element("tags", &red, wins)
+            ),
             (expected, expected)
         );
         // Later, the last one counts.
@@ -159,23 +165,23 @@ fn nodes_are_moved_and_those_of_two_authors_are_not_mixed() {
     let mut copies = Copies::new(2);
     copies.edit(0, |edit| {
         for id in ["a", "b", "c"] {
-            edit.place("t", id, None, None).expect("a place");
+            edit.move_node("t", id, None, None).expect("a place");
         }
-        edit.place("t", "d", Some("b"), None).expect("a place");
-        edit.place("t", "c", None, Some(0)).expect("a place");
+        edit.move_node("t", "d", Some("b"), None).expect("a place");
+        edit.move_node("t", "c", None, Some(0)).expect("a place");
         edit.label("t", "c", &json!("first")).expect("it is there");
     });
     assert_eq!(ids(copies.meet()), "c a b b/d");
-    let far = copies.edit(0, |edit| edit.place("t", "a", None, Some(3)));
+    let far = copies.edit(0, |edit| edit.move_node("t", "a", None, Some(3)));
     assert_eq!(far, Err(EditError::TooFar { length: 2 }));
-    let inside = copies.edit(0, |edit| edit.place("t", "b", Some("d"), None));
+    let inside = copies.edit(0, |edit| edit.move_node("t", "b", Some("d"), None));
     assert_eq!(inside, Err(EditError::InItself));
-    let nowhere = copies.edit(0, |edit| edit.place("t", "b", Some("x"), None));
+    let nowhere = copies.edit(0, |edit| edit.move_node("t", "b", Some("x"), None));
     assert_eq!(nowhere, Err(EditError::NotThere));
     for (copy, names) in ["xyz", "XYZ"].iter().enumerate() {
         for (at, id) in names.chars().enumerate() {
             let placed = copies.edit(copy, |edit| {
-                edit.place("t", &id.to_string(), None, Some(2 + at as u32))
+                edit.move_node("t", &id.to_string(), None, Some(2 + at as u32))
             });
             placed.expect("a place");
         }
@@ -186,14 +192,14 @@ fn nodes_are_moved_and_those_of_two_authors_are_not_mixed() {
         .edit(0, |edit| edit.prune("t", "b"))
         .expect("it is there");
     copies
-        .edit(1, |edit| edit.place("t", "e", Some("b"), None))
+        .edit(1, |edit| edit.move_node("t", "e", Some("b"), None))
         .expect("a place");
-    let told = ids(copies.meet());
+    let listed = ids(copies.meet());
     assert!(
-        told.ends_with(" e") || told.starts_with("e ") || told.contains(" e "),
-        "{told}"
+        listed.ends_with(" e") || listed.starts_with("e ") || listed.contains(" e "),
+        "{listed}"
     );
-    assert!(!told.contains('d') && !told.contains('b'), "{told}");
+    assert!(!listed.contains('d') && !listed.contains('b'), "{listed}");
 }
 
 #[test]
@@ -201,16 +207,17 @@ fn two_nodes_that_are_moved_into_each_other_stay_in_the_tree() {
     let mut copies = Copies::new(2);
     copies.edit(0, |edit| {
         for id in ["home", "a", "b"] {
-            edit.place("t", id, None, None).expect("a place");
+            edit.move_node("t", id, None, None).expect("a place");
         }
-        edit.place("t", "a", Some("home"), None).expect("a place");
+        edit.move_node("t", "a", Some("home"), None)
+            .expect("a place");
     });
     copies.meet();
     copies
-        .edit(0, |edit| edit.place("t", "a", Some("b"), None))
+        .edit(0, |edit| edit.move_node("t", "a", Some("b"), None))
         .expect("a place");
     copies
-        .edit(1, |edit| edit.place("t", "b", Some("a"), None))
+        .edit(1, |edit| edit.move_node("t", "b", Some("a"), None))
         .expect("a place");
     assert_eq!(ids(copies.meet()), "home home/a a/b");
 
@@ -230,20 +237,21 @@ fn a_tree_has_every_node_once_whatever_is_moved_at_the_same_time() {
         copies.edit(0, |edit| {
             nodes
                 .iter()
-                .for_each(|id| edit.place("t", id, None, None).expect("a place"));
+                .for_each(|id| edit.move_node("t", id, None, None).expect("a place"));
         });
         for _ in 0..10 {
             copies.meet();
             for _ in 0..8 {
                 let (copy, id) = (draw(3), nodes[draw(6)]);
                 let under = [None, Some(nodes[draw(6)])][draw(2)];
-                let beside = copies.0[copy]
+                let siblings = copies.0[copy]
                     .tree("t")
                     .iter()
                     .filter(|node| node.under.as_deref() == under && node.id != id)
                     .count();
-                let at = draw(beside + 1);
-                let placed = copies.edit(copy, |edit| edit.place("t", id, under, Some(at as u32)));
+                let at = draw(siblings + 1);
+                let placed =
+                    copies.edit(copy, |edit| edit.move_node("t", id, under, Some(at as u32)));
                 if placed.is_ok() {
                     let tree = copies.0[copy].tree("t");
                     let found = tree

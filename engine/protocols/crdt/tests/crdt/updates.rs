@@ -20,7 +20,7 @@ fn an_extent_covers_dependencies_and_deletions() {
     let first = write(&mut document, 1, 0, "abc");
     let second = write(&mut document, 2, 2, "x");
     let deletion = delete(&mut document, 0, 1);
-    let whole = document.encode(&StateVector::default());
+    let full = document.encode(&StateVector::default());
 
     let extent = |update: &[u8]| {
         let extent = Extent::of(update).unwrap();
@@ -30,7 +30,7 @@ fn an_extent_covers_dependencies_and_deletions() {
     assert_eq!(extent(&first), (vec![(1, 3)], true, true));
     assert_eq!(extent(&second), (vec![(1, 3), (2, 1)], false, true));
     assert_eq!(extent(&deletion), (vec![(1, 1)], false, false));
-    assert_eq!(extent(&whole), (vec![(1, 3), (2, 1)], true, true));
+    assert_eq!(extent(&full), (vec![(1, 3), (2, 1)], true, true));
 }
 
 #[test]

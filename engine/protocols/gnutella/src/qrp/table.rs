@@ -64,10 +64,10 @@ fn slots_of(bitmap: &[u8]) -> impl Iterator<Item = u32> {
 }
 
 fn words_of(bitmap: &[u8]) -> impl Iterator<Item = u64> {
-    let (whole, rest) = bitmap.as_chunks();
+    let (chunks, rest) = bitmap.as_chunks();
     let mut last = [0; 8];
     last[..rest.len()].copy_from_slice(rest);
-    whole.iter().copied().chain([last]).map(u64::from_be_bytes)
+    chunks.iter().copied().chain([last]).map(u64::from_be_bytes)
 }
 
 impl Table {
@@ -168,10 +168,14 @@ impl Table {
             Slots::Sparse(slots, low) => (slots, *low, &[]),
             Slots::Dense(bitmap) => (&[], 0, bitmap),
         };
-        let whole = move |(position, slot): (usize, &u16)| {
+        let full_slot = move |(position, slot): (usize, &u16)| {
             u32::from(position >= low) << 16 | u32::from(*slot)
         };
-        sparse.iter().enumerate().map(whole).chain(slots_of(dense))
+        sparse
+            .iter()
+            .enumerate()
+            .map(full_slot)
+            .chain(slots_of(dense))
     }
 
     /// Returns the fraction of slots that are set.

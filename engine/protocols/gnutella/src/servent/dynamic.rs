@@ -77,8 +77,8 @@ impl Dynamic {
 
     /// Returns the reach that the next step should add.
     fn more_reach(&self) -> u64 {
-        let (found, wanted) = (self.counter.counted as u64, self.counter.wanted as u64);
-        match (wanted.saturating_sub(found) * self.reach).checked_div(found) {
+        let (found, target) = (self.counter.counted as u64, self.counter.target as u64);
+        match (target.saturating_sub(found) * self.reach).checked_div(found) {
             // Copies overlap, so the estimate is too low.
             Some(estimate) => {
                 (estimate + estimate / 4).clamp(self.reach / 2 + 1, self.reach * (GROWTH - 1))
@@ -132,7 +132,7 @@ impl Servent {
         &mut self,
         turn: &mut Turn<'_>,
         context: &QueryContext<'_>,
-        wanted: Option<u8>,
+        target: Option<u8>,
         own: usize,
         hops: u8,
     ) {
@@ -145,7 +145,7 @@ impl Servent {
             payload: context.payload.to_vec(),
             keywords: context.keywords.clone(),
             requester: context.from,
-            counter: ResultCounter::new(wanted.unwrap_or(USUAL_RESULTS).into(), self.config.mutant),
+            counter: ResultCounter::new(target.unwrap_or(USUAL_RESULTS).into(), self.config.mutant),
             queried: Vec::new(),
             has_probed: false,
             reach: 1,

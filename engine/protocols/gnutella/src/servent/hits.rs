@@ -72,10 +72,10 @@ impl Servent {
         // The newest route is the most likely to work. A route to one of our own leaves is kept, so that a peer
         // spoofing its id cannot divert its pushes.
         let known = self.push_routes.get(hit.servent).copied();
-        let way = known
+        let push_link = known
             .filter(|known| self.links.leaves.contains(known))
             .unwrap_or(from);
-        self.push_routes.put(turn.now, hit.servent, way);
+        self.push_routes.put(turn.now, hit.servent, push_link);
         match back {
             // A neighbour on our local network would trust a private address relayed by us, although it came from an
             // untrusted peer.

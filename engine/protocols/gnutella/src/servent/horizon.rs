@@ -44,7 +44,7 @@ fn packed(address: SocketAddrV4) -> Address {
 /// and few seen twice imply many unseen members.
 fn population(sample: &[Address]) -> u64 {
     let (mut seen, mut once, mut twice) = (0, 0_u64, 0);
-    for repeats in sample.chunk_by(|one, other| one == other) {
+    for repeats in sample.chunk_by(|left, other| left == other) {
         seen += 1;
         once += u64::from(repeats.len() == 1);
         twice += u64::from(repeats.len() == 2);
@@ -145,7 +145,7 @@ mod tests {
     use rand::{Rng, SeedableRng};
 
     #[test]
-    fn a_thousand_draws_tell_a_small_network_from_a_large_one() {
+    fn a_thousand_samples_distinguish_a_small_network_from_a_large_one() {
         let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(1);
         for size in [30, 400, 5_000] {
             let sample =

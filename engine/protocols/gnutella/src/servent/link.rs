@@ -69,7 +69,7 @@ pub(super) struct Link {
     pub listen: Option<SocketAddrV4>,
     pub peer: Peer,
     pub since: Nanos,
-    pub heard: Nanos,
+    pub last_received: Nanos,
     /// The handshake's round-trip time. Until the handshake completes, the start time of that round trip.
     pub round_trip: Nanos,
     /// The buffered prefix of an incomplete handshake message.
@@ -150,7 +150,7 @@ impl Links {
             listen: (!is_incoming).then_some(remote),
             peer: Peer::default(),
             since: now,
-            heard: now,
+            last_received: now,
             round_trip: now,
             head: Vec::new(),
             reader: Reader::default(),

@@ -52,7 +52,7 @@ impl Timers {
 
 impl Servent {
     pub(super) fn needs_ultrapeers(&self) -> bool {
-        self.links.ultrapeers.len() < self.config.wanted_ultrapeers()
+        self.links.ultrapeers.len() < self.config.target_ultrapeers()
     }
 
     pub(super) fn run_maintenance(&mut self, turn: &mut Turn<'_>) {
@@ -79,7 +79,8 @@ impl Servent {
         let (mut silent, mut dead, mut next) = (Vec::new(), Vec::new(), Nanos::MAX);
         for link in self.links.all() {
             // The accepting side waits longer, so that one ping serves both sides.
-            let ping_at = link.heard + keepalive + if link.is_incoming { keepalive / 4 } else { 0 };
+            let ping_at =
+                link.last_received + keepalive + if link.is_incoming { keepalive / 4 } else { 0 };
             let (at, list) = match link.stage {
                 Stage::Open if link.probed < ping_at => (ping_at, &mut silent),
                 Stage::Open if keeps_dead => continue,
@@ -115,7 +116,7 @@ impl Servent {
         };
         for calls in self.links.all().filter(is_call).count()..MAX_DIALS {
             let callee = match self.links.ultrapeers.len() + calls {
-                count if count < self.config.wanted_ultrapeers() => Callee::Any,
+                count if count < self.config.target_ultrapeers() => Callee::Any,
                 count if count < limit => Callee::Configured,
                 _ => return,
             };
@@ -175,7 +176,7 @@ impl Servent {
         if link.is_incoming && !was_ultrapeer {
             return;
         }
-        if was_ultrapeer && link.heard >= link.since + STABLE_UPTIME {
+        if was_ultrapeer && link.last_received >= link.since + STABLE_UPTIME {
             self.hosts.proved(link.address());
         }
         self.hosts.failed(link.address(), turn.now, turn.rng);

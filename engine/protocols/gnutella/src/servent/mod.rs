@@ -1,7 +1,7 @@
 //! The servent's state and the methods that its driver calls.
 
 mod dynamic;
-mod greet;
+mod handshake;
 mod hits;
 mod horizon;
 mod link;
@@ -13,7 +13,7 @@ mod search;
 mod tables;
 mod vendor;
 
-pub use search::{MAX_SEARCHES, MAX_TEXT_BYTES, Refused, USUAL_RESULTS, Wanted};
+pub use search::{MAX_SEARCHES, MAX_TEXT_BYTES, SearchCriteria, SearchError, USUAL_RESULTS};
 
 use crate::{
     Action, Config, Counts, Event, Guid, Library, LinkId, Mutant, Nanos, PeerInfo, Rate, Role,
@@ -211,7 +211,7 @@ impl Servent {
             is_compressed: link.deflater.is_some(),
             has_table: link.table.table().is_some(),
             since: link.since,
-            heard: link.heard,
+            heard: link.last_received,
             received: link.received,
             sent: link.sent,
         };
@@ -373,7 +373,7 @@ impl Servent {
         let Some(link) = self.links.get_mut(from) else {
             return Ok(());
         };
-        link.heard = turn.now;
+        link.last_received = turn.now;
         match link
             .budgets
             .input

@@ -101,7 +101,7 @@ impl Servent {
             (Role::Ultrapeer, Role::Leaf) => self.spread(
                 turn,
                 &context,
-                query.wanted(),
+                query.requested_results(),
                 own,
                 has_queried_leaves.into(),
             ),
@@ -154,7 +154,7 @@ impl Servent {
             return Ok(role);
         }
         if role == Role::Leaf {
-            self.report(turn, from, header.id, super::vendor::Progress::Refused);
+            self.report(turn, from, header.id, super::vendor::Progress::Rejected);
         }
         Err(Dropped::Throttled)
     }
@@ -195,7 +195,10 @@ impl Servent {
         }
         let found = self.library.search(
             context.keywords,
-            query.wanted().unwrap_or(DEFAULT_RESPONSE_FILES).into(),
+            query
+                .requested_results()
+                .unwrap_or(DEFAULT_RESPONSE_FILES)
+                .into(),
         );
         self.links.counts.answered += u64::from(!found.is_empty());
         self.send_hits(turn, to, context.header.id, &found);

@@ -12,7 +12,7 @@ const MAX_HOSTS: usize = 512;
 
 #[derive(Debug)]
 pub(super) struct ResultCounter {
-    pub wanted: usize,
+    pub target: usize,
     /// The number of results that count towards the target.
     pub counted: usize,
     /// The hosts that responded, each with its result count.
@@ -22,14 +22,14 @@ pub(super) struct ResultCounter {
 }
 
 impl ResultCounter {
-    pub fn new(wanted: usize, mutant: Option<Mutant>) -> ResultCounter {
+    pub fn new(target: usize, mutant: Option<Mutant>) -> ResultCounter {
         let share = if planted!(mutant, SpamCounted) {
             usize::MAX
         } else {
-            wanted.div_ceil(MIN_HOSTS)
+            target.div_ceil(MIN_HOSTS)
         };
         ResultCounter {
-            wanted,
+            target,
             counted: 0,
             hosts: Vec::new(),
             share,
@@ -37,7 +37,7 @@ impl ResultCounter {
     }
 
     pub fn is_enough(&self) -> bool {
-        self.counted >= self.wanted
+        self.counted >= self.target
     }
 
     /// Counts a host's results. Returns false if a public host has sent more than a well-behaved servent would.
@@ -60,6 +60,6 @@ impl ResultCounter {
         let before = self.hosts[index].1;
         self.hosts[index].1 += results;
         self.counted += (before + results).min(self.share) - before.min(self.share);
-        !is_public || before < self.wanted.max(DEFAULT_RESPONSE_FILES.into())
+        !is_public || before < self.target.max(DEFAULT_RESPONSE_FILES.into())
     }
 }

@@ -34,7 +34,7 @@ const PROGRESS_TIMEOUT: Nanos = MAX_STEP_INTERVAL + 2 * SECOND;
 
 /// The criteria of a search.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Wanted {
+pub struct SearchCriteria {
     /// The keywords that a file name must contain.
     pub words: String,
     /// If set, only the file with this hash matches. The keywords then help to reach servents whose QRP tables contain
@@ -44,10 +44,10 @@ pub struct Wanted {
     pub results: u8,
 }
 
-impl Wanted {
+impl SearchCriteria {
     /// Creates a keyword search for the default number of results.
-    pub fn words(words: impl Into<String>) -> Wanted {
-        Wanted {
+    pub fn words(words: impl Into<String>) -> SearchCriteria {
+        SearchCriteria {
             words: words.into(),
             sha1: None,
             results: USUAL_RESULTS,
@@ -55,17 +55,17 @@ impl Wanted {
     }
 
     /// Creates a search for the sources of one file.
-    pub fn file(sha1: Sha1) -> Wanted {
-        Wanted {
+    pub fn file(sha1: Sha1) -> SearchCriteria {
+        SearchCriteria {
             sha1: Some(sha1),
-            ..Wanted::words("")
+            ..SearchCriteria::words("")
         }
     }
 }
 
 /// An error from starting a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Refused {
+pub enum SearchError {
     /// The keywords would match almost everything.
     #[error("search text must contain at least two letters or digits")]
     TooShort,
@@ -126,15 +126,19 @@ impl Servent {
     ///
     /// # Errors
     /// See [`Refused`].
-    pub fn search(&mut self, turn: &mut Turn<'_>, wanted: &Wanted) -> Result<SearchId, Refused> {
-        let words = wanted.words.replace(char::is_control, " ");
+    pub fn search(
+        &mut self,
+        turn: &mut Turn<'_>,
+        criteria: &SearchCriteria,
+    ) -> Result<SearchId, SearchError> {
+        let words = criteria.words.replace(char::is_control, " ");
         let words = words.trim();
         if words.len() > MAX_TEXT_BYTES {
-            return Err(Refused::TooLong);
+            return Err(SearchError::TooLong);
         }
-        let keywords = Keywords::new(words, wanted.sha1).ok_or(Refused::TooShort)?;
+        let keywords = Keywords::new(words, criteria.sha1).ok_or(SearchError::TooShort)?;
         if self.links.ultrapeers.is_empty() && self.links.leaves.is_empty() {
-            return Err(Refused::NoPeers);
+            return Err(SearchError::NoPeers);
         }
         // Stay somewhat below the ultrapeer's limit, since the network may deliver our queries in bursts.
         let rate = Rate {
@@ -144,15 +148,15 @@ impl Servent {
         if self.searches.running.len() >= MAX_SEARCHES
             || !self.searches.budget.take(turn.now, rate, 1)
         {
-            return Err(Refused::TooMany);
+            return Err(SearchError::TooMany);
         }
-        let results = wanted.results.max(1);
+        let results = criteria.results.max(1);
         let firewalled = if self.config.is_firewalled {
             Query::FIREWALLED
         } else {
             0
         };
-        let urn = wanted.sha1.map_or_else(String::new, |sha1| sha1.urn());
+        let urn = criteria.sha1.map_or_else(String::new, |sha1| sha1.urn());
         let query = Query {
             flags: Query::FLAGS
                 | firewalled
@@ -297,7 +301,7 @@ impl Servent {
             return search.silent_at = turn.now + PROGRESS_TIMEOUT;
         }
         search.working.clear();
-        search.finished += u8::from(progress != Progress::Refused);
+        search.finished += u8::from(progress != Progress::Rejected);
         match progress {
             _ if search.counter.is_enough() => self.end_at(turn, index, Ending::Enough),
             // An ultrapeer that returns no results may not have searched at all, so try a second one.
@@ -339,9 +343,9 @@ impl Servent {
         };
         for file in &hit.files {
             let (name, sha1) = (wire::text(file.name), file.extensions.sha1());
-            let is_wanted =
+            let is_match =
                 search.seen.len() < MAX_RESULTS.into() && search.keywords.matches(&name, sha1);
-            if is_wanted
+            if is_match
                 && search.seen.insert((hit.servent, file.index))
                 && search.counter.add(*hit.address.ip(), 1)
             {

@@ -20,7 +20,7 @@ pub(super) struct Tables {
     /// The merged tables, present only on an ultrapeer.
     merged: Option<Box<Merged>>,
     /// The cached messages that transfer the full table to a new link.
-    whole: Option<(Width, Arc<[Vec<u8>]>)>,
+    full_transfer: Option<(Width, Arc<[Vec<u8>]>)>,
 }
 
 #[derive(Debug)]
@@ -53,7 +53,7 @@ impl Tables {
         });
         Tables {
             merged,
-            whole: None,
+            full_transfer: None,
         }
     }
 
@@ -91,8 +91,8 @@ impl Servent {
         let Some(width) = self.links.get(to).and_then(|link| link.peer.table_width) else {
             return;
         };
-        let parts = match self.tables.whole.take() {
-            Some((kept, parts)) if kept == width => parts,
+        let parts = match self.tables.full_transfer.take() {
+            Some((cached_width, parts)) if cached_width == width => parts,
             _ => {
                 let published = self
                     .tables
@@ -108,7 +108,7 @@ impl Servent {
         };
         let skipped = usize::from(planted!(self.config.mutant, PatchBeforeReset));
         self.send_parts(turn, to, &parts[skipped..]);
-        self.tables.whole = Some((width, parts));
+        self.tables.full_transfer = Some((width, parts));
     }
 
     fn send_parts(&mut self, turn: &mut Turn<'_>, to: LinkId, parts: &[Vec<u8>]) {
@@ -119,7 +119,7 @@ impl Servent {
     }
 
     pub(super) fn on_new_library(&mut self, turn: &mut Turn<'_>) {
-        self.tables.whole = None;
+        self.tables.full_transfer = None;
         let Some(merged) = &mut self.tables.merged else {
             return self
                 .links
@@ -201,7 +201,7 @@ impl Servent {
             return;
         }
         merged.publish_at = turn.now + self.config.table_period;
-        self.tables.whole = None;
+        self.tables.full_transfer = None;
         let (old, new) = (
             std::mem::replace(&mut merged.published, merged.current.clone()),
             merged.current.clone(),

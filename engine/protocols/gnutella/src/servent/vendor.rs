@@ -29,7 +29,7 @@ pub(super) enum Progress {
     Done = 1,
     /// The search queried all reachable ultrapeers, but there were few. Another ultrapeer may reach others.
     DoneNearby = 2,
-    Refused = 3,
+    Rejected = 3,
 }
 
 impl Servent {
@@ -112,14 +112,19 @@ impl Servent {
                 self.dynamic.retain(|query| {
                     query.header.id != header.id
                         || query.requester != Some(from)
-                        || results < query.counter.wanted
+                        || results < query.counter.target
                 });
             }
             (Role::Ultrapeer, NEIGHBOURS, _) => self.on_neighbour_list(from, data),
             (Role::Leaf, PROGRESS, [state, ..]) => {
                 let known = [Progress::Running, Progress::Done, Progress::DoneNearby];
                 let progress = known.into_iter().find(|known| *known as u8 == *state);
-                self.on_progress(turn, from, header.id, progress.unwrap_or(Progress::Refused));
+                self.on_progress(
+                    turn,
+                    from,
+                    header.id,
+                    progress.unwrap_or(Progress::Rejected),
+                );
             }
             _ => {}
         }

@@ -125,8 +125,8 @@ pub fn write(extensions: &[(&str, &[u8])], to: &mut Vec<u8>) {
 fn stuff(data: &[u8]) -> Vec<u8> {
     let mut stuffed = Vec::with_capacity(data.len() + 2);
     for run in data.split(|byte| *byte == 0) {
-        let (whole, rest) = run.as_chunks::<254>();
-        for part in whole.iter().map(|part| &part[..]).chain([rest]) {
+        let (blocks, rest) = run.as_chunks::<254>();
+        for part in blocks.iter().map(|part| &part[..]).chain([rest]) {
             stuffed.push(part.len() as u8 + 1);
             stuffed.extend_from_slice(part);
         }

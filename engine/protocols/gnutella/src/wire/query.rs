@@ -55,7 +55,7 @@ impl<'a> Query<'a> {
     }
 
     /// Returns the requested number of results, if specified.
-    pub fn wanted(&self) -> Option<u8> {
-        Some(self.flags as u8).filter(|wanted| *wanted > 0 && self.flags & Self::FLAGS != 0)
+    pub fn requested_results(&self) -> Option<u8> {
+        Some(self.flags as u8).filter(|count| *count > 0 && self.flags & Self::FLAGS != 0)
     }
 }

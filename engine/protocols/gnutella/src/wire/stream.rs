@@ -24,7 +24,7 @@ impl Reader {
         }
     }
 
-    /// Calls `each` for every message that these bytes complete. The reader must not be used after a break or an error.
+    /// Calls `on_message` for every message that these bytes complete. The reader must not be used after a break or an error.
     ///
     /// # Errors
     /// Fails if the stream cannot be decoded.
@@ -32,10 +32,10 @@ impl Reader {
     pub fn read(
         &mut self,
         mut bytes: &[u8],
-        mut each: impl FnMut(Header, &[u8]) -> ControlFlow<()>,
+        mut on_message: impl FnMut(Header, &[u8]) -> ControlFlow<()>,
     ) -> Result<(), WireError> {
         if self.inflater.is_none() && self.pending.is_empty() {
-            let Some(used) = dispatch(bytes, &mut each)? else {
+            let Some(used) = dispatch(bytes, &mut on_message)? else {
                 return Ok(());
             };
             self.pending.extend_from_slice(&bytes[used..]);
@@ -43,7 +43,7 @@ impl Reader {
         }
         loop {
             let has_more = self.fill(&mut bytes)?;
-            let Some(used) = dispatch(&self.pending, &mut each)? else {
+            let Some(used) = dispatch(&self.pending, &mut on_message)? else {
                 return Ok(());
             };
             self.pending.drain(..used);
@@ -66,7 +66,7 @@ impl Reader {
             *bytes = rest;
             return Ok(!rest.is_empty());
         };
-        let (start, taken, given) = (
+        let (start, consumed, produced) = (
             self.pending.len(),
             inflater.total_in(),
             inflater.total_out(),
@@ -75,29 +75,29 @@ impl Reader {
         self.pending.resize(start + capacity, 0);
         let status = inflater.decompress(bytes, &mut self.pending[start..], FlushDecompress::None);
         status.map_err(|_| WireError::Deflate)?;
-        let (taken, given) = (
-            (inflater.total_in() - taken) as usize,
-            (inflater.total_out() - given) as usize,
+        let (consumed, produced) = (
+            (inflater.total_in() - consumed) as usize,
+            (inflater.total_out() - produced) as usize,
         );
-        self.pending.truncate(start + given);
-        *bytes = &bytes[taken..];
-        match (taken + given, bytes.is_empty()) {
+        self.pending.truncate(start + produced);
+        *bytes = &bytes[consumed..];
+        match (consumed + produced, bytes.is_empty()) {
             (0, false) => Err(WireError::Deflate),
-            _ => Ok(!bytes.is_empty() || given == capacity),
+            _ => Ok(!bytes.is_empty() || produced == capacity),
         }
     }
 }
 
-/// Calls `each` for the complete messages in `bytes` and returns their total length, or `None` after a break.
+/// Calls `on_message` for the complete messages in `bytes` and returns their total length, or `None` after a break.
 #[inline]
 fn dispatch(
     bytes: &[u8],
-    each: &mut impl FnMut(Header, &[u8]) -> ControlFlow<()>,
+    on_message: &mut impl FnMut(Header, &[u8]) -> ControlFlow<()>,
 ) -> Result<Option<usize>, WireError> {
     let mut used = 0;
     while let Some((header, payload)) = split(&bytes[used..])? {
         used += HEADER_BYTES + payload.len();
-        if each(header, payload).is_break() {
+        if on_message(header, payload).is_break() {
             return Ok(None);
         }
     }
@@ -118,15 +118,16 @@ impl Deflater {
             // Limit the output space, since some backends first zero all spare capacity.
             let (start, capacity) = (to.len(), bytes.len().min(4 << 10) + 256);
             to.resize(start + capacity, 0);
-            let (taken, given) = (self.0.total_in(), self.0.total_out());
+            let (consumed, produced) = (self.0.total_in(), self.0.total_out());
             let status = self
                 .0
                 .compress(bytes, &mut to[start..], flush)
                 .expect("compressing to an open stream cannot fail");
-            let given = (self.0.total_out() - given) as usize;
-            to.truncate(start + given);
-            bytes = &bytes[(self.0.total_in() - taken) as usize..];
-            let is_flushed = flush != FlushCompress::Finish && bytes.is_empty() && given < capacity;
+            let produced = (self.0.total_out() - produced) as usize;
+            to.truncate(start + produced);
+            bytes = &bytes[(self.0.total_in() - consumed) as usize..];
+            let is_flushed =
+                flush != FlushCompress::Finish && bytes.is_empty() && produced < capacity;
             if is_flushed || status == Status::StreamEnd {
                 return;
             }

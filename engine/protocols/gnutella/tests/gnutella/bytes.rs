@@ -19,14 +19,14 @@ pub fn seeded(cases: u32) -> ProptestConfig {
 }
 
 /// Bytes of which many mean something in the protocol.
-fn likely(most: usize) -> impl Strategy<Value = Vec<u8>> {
+fn likely(max_len: usize) -> impl Strategy<Value = Vec<u8>> {
     vec(
         prop_oneof![
             any::<u8>(),
             0..3_u8,
             prop::sample::select(&b"\xc3\x1c\x40\x41\x81\xe1H"[..])
         ],
-        0..most,
+        0..max_len,
     )
 }
 
@@ -127,11 +127,11 @@ proptest! {
     }
 
     #[test]
-    fn ggep_carries_any_data_without_a_zero(one in likely(600), run in 250..260_usize) {
+    fn ggep_carries_any_data_without_a_zero(data in likely(600), run in 250..260_usize) {
         let (other, mut block) = ([vec![1; run], vec![0]].concat(), Vec::new());
-        ggep::write(&[("A", &one), ("LONGNAME", &other)], &mut block);
+        ggep::write(&[("A", &data), ("LONGNAME", &other)], &mut block);
         prop_assert!(!block.contains(&0));
-        prop_assert_eq!((ggep::find(&block, "A"), ggep::find(&block, "LONGNAME")), (Some(one.into()), Some(other.into())));
+        prop_assert_eq!((ggep::find(&block, "A"), ggep::find(&block, "LONGNAME")), (Some(data.into()), Some(other.into())));
     }
 
     #[test]
@@ -146,23 +146,23 @@ proptest! {
         let mut harness = Harness::new(Role::Ultrapeer);
         let link = if is_open { harness.ultrapeer("8.8.8.8:1") } else { harness.accept("8.8.8.8:1") };
         harness.give(link, &noise);
-        let (said, reason) = (harness.take(link), harness.end_of(link).expect("it is closed"));
-        prop_assert!(said.len() < 100 && String::from_utf8_lossy(&said).contains(reason));
+        let (sent, reason) = (harness.take(link), harness.end_of(link).expect("it is closed"));
+        prop_assert!(sent.len() < 100 && String::from_utf8_lossy(&sent).contains(reason));
     }
 
     #[test]
-    fn pieces_do_not_matter_and_each_message_gets_at_most_one_back(all in vec(any_message(), 1..30), piece in 1..60_usize, is_leaf in any::<bool>()) {
+    fn chunking_does_not_matter_and_each_message_gets_at_most_one_back(all in vec(any_message(), 1..30), chunk in 1..60_usize, is_leaf in any::<bool>()) {
         let stream = all.concat();
-        let [whole, pieces] = [stream.len(), piece].map(|piece| {
+        let [unchunked, chunked] = [stream.len(), chunk].map(|chunk| {
             let mut harness = Harness::new(Role::Ultrapeer);
             harness.share(&["river.txt"]);
             let link = if is_leaf { harness.leaf("8.8.8.8:1", &[]) } else { harness.ultrapeer("8.8.8.8:1") };
             let other = harness.open("7.7.7.7:1", "");
-            stream.chunks(piece).for_each(|piece| harness.give(link, piece));
+            stream.chunks(chunk).for_each(|chunk| harness.give(link, chunk));
             (messages(&harness.take(link)), messages(&harness.take(other)), harness.end_of(link).is_some())
         });
-        prop_assert_eq!(&whole, &pieces);
-        let (back, onward, is_closed) = whole;
+        prop_assert_eq!(&unchunked, &chunked);
+        let (back, onward, is_closed) = unchunked;
         prop_assert!(back.len() <= all.len() && onward.len() <= all.len());
         prop_assert_eq!(is_closed, back.last().is_some_and(|(header, _)| header.kind == kind::BYE));
         prop_assert!(onward.iter().all(|(header, _)| header.ttl < 7 && header.hops > 0));

@@ -8,7 +8,7 @@ use holdfast_gnutella::{
     wire::{Bye, kind},
 };
 
-fn answer(harness: &mut Harness, from: &str, greeting: &[u8]) -> Head {
+fn response_to(harness: &mut Harness, from: &str, greeting: &[u8]) -> Head {
     let link = harness.accept(from);
     harness.give(link, greeting);
     Head::parse(&harness.take(link))
@@ -40,7 +40,7 @@ fn a_wrong_greeting_gets_its_reason_at_once() {
         (&long, "400 no empty line within 8192 bytes of headers"),
     ] {
         assert_eq!(
-            answer(&mut Harness::new(Role::Ultrapeer), "8.8.8.8:1", greeting).line,
+            response_to(&mut Harness::new(Role::Ultrapeer), "8.8.8.8:1", greeting).line,
             format!("GNUTELLA/0.6 {line}")
         );
     }
@@ -71,7 +71,7 @@ fn a_leaf_and_a_full_ultrapeer_name_other_hosts() {
     full.ultrapeer("7.7.7.7:7");
     full.ultrapeer("10.0.0.1:7");
     for mut harness in [leaf, full] {
-        let rejection = answer(&mut harness, "8.8.8.8:1", greeting);
+        let rejection = response_to(&mut harness, "8.8.8.8:1", greeting);
         assert_eq!(
             (rejection.status(), rejection.get("X-Try-Ultrapeers")),
             (Some(503), Some("7.7.7.7:7")),
@@ -105,7 +105,7 @@ fn a_servent_does_not_connect_to_itself() {
     let call = harness.call("7.7.7.7:7");
     let greeting = harness.take(call);
     assert_eq!(
-        answer(&mut harness, "7.7.7.7:50000", &greeting).line,
+        response_to(&mut harness, "7.7.7.7:50000", &greeting).line,
         "GNUTELLA/0.6 503 this node has called itself"
     );
 }
@@ -128,7 +128,7 @@ fn a_full_ultrapeer_drops_a_young_neighbour_for_a_new_peer_but_not_for_a_crowd()
             && harness.end_of(links[7]).is_none()
     );
     assert_eq!(
-        answer(&mut harness, "8.8.8.8:1", b"GNUTELLA CONNECT/0.6\r\n\r\n").status(),
+        response_to(&mut harness, "8.8.8.8:1", b"GNUTELLA CONNECT/0.6\r\n\r\n").status(),
         Some(503)
     );
 }

@@ -207,9 +207,9 @@ impl Harness {
     }
 
     /// The reason for which a link has ended.
-    pub fn end_of(&self, sought: LinkId) -> Option<&str> {
+    pub fn end_of(&self, target: LinkId) -> Option<&str> {
         self.events.iter().find_map(|event| match event {
-            Event::Closed { link, reason, .. } if *link == sought => Some(reason.as_str()),
+            Event::Closed { link, reason, .. } if *link == target => Some(reason.as_str()),
             _ => None,
         })
     }

@@ -4,7 +4,7 @@ use crate::harness::{Harness, messages};
 use data_encoding::HEXLOWER;
 use flate2::{Compression, write::ZlibEncoder};
 use holdfast_gnutella::{
-    Config, Event, LinkId, Role, SECOND, Sha1, Wanted,
+    Config, Event, LinkId, Role, SECOND, SearchCriteria, Sha1,
     handshake::Head,
     hash,
     qrp::Receiver,
@@ -56,7 +56,7 @@ impl Zlib {
     }
 
     /// Gives the servent these messages byte by byte, and returns what it has said since the last time.
-    fn say(&mut self, harness: &mut Harness, bytes: &[u8]) -> Vec<(Header, Vec<u8>)> {
+    fn exchange(&mut self, harness: &mut Harness, bytes: &[u8]) -> Vec<(Header, Vec<u8>)> {
         self.encoder
             .write_all(bytes)
             .and_then(|()| self.encoder.flush())
@@ -65,19 +65,19 @@ impl Zlib {
             .chunks(1)
             .for_each(|byte| harness.give(self.link, byte));
         let written = harness.take(self.link);
-        self.hear(&written)
+        self.receive(&written)
     }
 
-    fn hear(&mut self, bytes: &[u8]) -> Vec<(Header, Vec<u8>)> {
-        let mut heard = Vec::new();
+    fn receive(&mut self, bytes: &[u8]) -> Vec<(Header, Vec<u8>)> {
+        let mut received = Vec::new();
         let keep = |header, payload: &[u8]| {
-            heard.push((header, payload.to_vec()));
+            received.push((header, payload.to_vec()));
             ControlFlow::Continue(())
         };
         self.reader
             .read(bytes, keep)
             .expect("a zlib stream of messages");
-        heard
+        received
     }
 }
 
@@ -142,7 +142,7 @@ fn an_ultrapeer_serves_the_recorded_leaf() {
     assert_same_head(&harness.take(link), &recording.step(2));
     harness.give(link, &recording.step(3));
     let mut leaf = Zlib::new(link);
-    leaf.say(
+    leaf.exchange(
         &mut harness,
         &[5, 6, 10, 11, 12, 13, 14]
             .map(|step| recording.step(step))
@@ -150,7 +150,7 @@ fn an_ultrapeer_serves_the_recorded_leaf() {
     );
 
     // The recorded pong lacks the mark of an ultrapeer in its last four bytes.
-    let [(header, pong)] = &leaf.say(&mut harness, &recording.step(8))[..] else {
+    let [(header, pong)] = &leaf.exchange(&mut harness, &recording.step(8))[..] else {
         panic!("one pong")
     };
     assert_eq!(
@@ -162,25 +162,31 @@ fn an_ultrapeer_serves_the_recorded_leaf() {
     let other = harness.ultrapeer("127.0.0.1:7000");
     harness.give(other, &crate::harness::query(1, 1, 0, "purple elephant"));
     harness.give(other, &recording.step(7));
-    let (asked, query) = recording.message(7);
+    let (query_header, query) = recording.message(7);
     assert_eq!(
-        leaf.say(&mut harness, &recording.step(15)),
-        [(Header { hops: 1, ..asked }, query)]
+        leaf.exchange(&mut harness, &recording.step(15)),
+        [(
+            Header {
+                hops: 1,
+                ..query_header
+            },
+            query
+        )]
     );
-    let (answered, hit) = recording.message(15);
+    let (hit_header, hit) = recording.message(15);
     assert_eq!(
         harness.sent(other, kind::HIT),
         [(
             Header {
                 ttl: 5,
                 hops: 1,
-                ..answered
+                ..hit_header
             },
             hit
         )]
     );
 
-    assert_eq!(leaf.say(&mut harness, &recording.step(20)), []);
+    assert_eq!(leaf.exchange(&mut harness, &recording.step(20)), []);
     assert_eq!(
         harness.end_of(link),
         Some("the peer sent bye: 200 Servent shutdown")
@@ -188,10 +194,10 @@ fn an_ultrapeer_serves_the_recorded_leaf() {
 }
 
 /// Our table has the slots of the recorded one, and one more for the file's hash.
-fn assert_recorded_table(recording: &Recording, said: &[(Header, Vec<u8>)], sha1: Sha1) {
-    assert_eq!(said[0].1, recording.message(5).1, "the reset");
+fn assert_recorded_table(recording: &Recording, sent: &[(Header, Vec<u8>)], sha1: Sha1) {
+    assert_eq!(sent[0].1, recording.message(5).1, "the reset");
     assert_eq!(
-        said[1].1[..5],
+        sent[1].1[..5],
         recording.message(6).1[..5],
         "the patch, before its compressed data"
     );
@@ -211,7 +217,7 @@ fn assert_recorded_table(recording: &Recording, said: &[(Header, Vec<u8>)], sha1
     );
     let mut with_hash = [theirs, vec![hash(&sha1.urn()) >> 18]].concat();
     with_hash.sort_unstable();
-    assert_eq!(slots([&said[0].1, &said[1].1]), with_hash);
+    assert_eq!(slots([&sent[0].1, &sent[1].1]), with_hash);
 }
 
 #[test]
@@ -252,10 +258,10 @@ fn a_leaf_with_the_same_file_says_what_the_recorded_leaf_said() {
     assert_eq!(written[..confirmation.len()], confirmation);
 
     let mut ultrapeer = Zlib::new(link);
-    let said = ultrapeer.hear(&written[confirmation.len()..]);
-    assert_recorded_table(&recording, &said, sha1);
+    let sent = ultrapeer.receive(&written[confirmation.len()..]);
+    assert_recorded_table(&recording, &sent, sha1);
 
-    let [(header, pong)] = &ultrapeer.say(&mut harness, &recording.step(4))[..] else {
+    let [(header, pong)] = &ultrapeer.exchange(&mut harness, &recording.step(4))[..] else {
         panic!("one pong")
     };
     let (recorded_header, recorded_pong) = recording.message(14);
@@ -269,7 +275,7 @@ fn a_leaf_with_the_same_file_says_what_the_recorded_leaf_said() {
         Some(&b"GTKG\x83"[..])
     );
 
-    let [(header, hit)] = &ultrapeer.say(&mut harness, &recording.step(7))[..] else {
+    let [(header, hit)] = &ultrapeer.exchange(&mut harness, &recording.step(7))[..] else {
         panic!("one hit")
     };
     let (hit, theirs) = (QueryHit::read(hit).expect("a hit"), recorded.files[0]);
@@ -304,15 +310,15 @@ fn a_leaf_searches_through_the_recorded_ultrapeer() {
     assert_same_head(&harness.take(link), &recording.step(1));
     harness.give(link, &recording.step(2));
     let mut ultrapeer = Zlib::new(link);
-    let said = ultrapeer.hear(
+    let sent = ultrapeer.receive(
         harness
             .take(link)
             .strip_prefix(&recording.step(3)[..])
             .expect("the confirmation"),
     );
-    assert_eq!(said[0].1, recording.message(4).1, "the reset");
+    assert_eq!(sent[0].1, recording.message(4).1, "the reset");
     assert_eq!(
-        ultrapeer.say(
+        ultrapeer.exchange(
             &mut harness,
             &[7, 8, 9, 10].map(|step| recording.step(step)).concat()
         ),
@@ -322,9 +328,9 @@ fn a_leaf_searches_through_the_recorded_ultrapeer() {
     let mut ids = Vec::new();
     for (words, step) in [("sketch notes", 11), ("purple elephant", 12)] {
         harness
-            .act(|servent, turn| servent.search(turn, &Wanted::words(words)))
+            .act(|servent, turn| servent.search(turn, &SearchCriteria::words(words)))
             .expect("it begins");
-        let [(header, query)] = &ultrapeer.say(&mut harness, &[])[..] else {
+        let [(header, query)] = &ultrapeer.exchange(&mut harness, &[])[..] else {
             panic!("one query")
         };
         assert_eq!(
@@ -334,7 +340,7 @@ fn a_leaf_searches_through_the_recorded_ultrapeer() {
         );
         ids.push(header.id);
     }
-    ultrapeer.say(
+    ultrapeer.exchange(
         &mut harness,
         &[&ids[0].0, &recording.step(13)[16..]].concat(),
     );

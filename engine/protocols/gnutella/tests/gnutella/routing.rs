@@ -2,7 +2,7 @@
 
 use crate::harness::{Harness, address, query, table};
 use holdfast_gnutella::{
-    Event, Guid, Refused, Role, SECOND, Sha1, Wanted,
+    Event, Guid, Role, SECOND, SearchCriteria, SearchError, Sha1,
     wire::{Bye, Extensions, Header, HitFile, Push, QueryHit, Vendor, kind},
 };
 
@@ -76,16 +76,16 @@ fn tables_decide_about_leaves_and_the_last_hop() {
 }
 
 #[test]
-fn a_deeper_copy_goes_on_but_is_not_answered_again() {
+fn a_deeper_copy_is_forwarded_but_gets_no_second_response() {
     let mut harness = Harness::new(Role::Ultrapeer);
     harness.share(&["river.txt"]);
-    let [one, other] = ["7.7.7.1:1", "7.7.7.2:1"].map(|host| harness.ultrapeer(host));
+    let [first, other] = ["7.7.7.1:1", "7.7.7.2:1"].map(|host| harness.ultrapeer(host));
     [1, 3, 3, 2]
         .into_iter()
-        .for_each(|ttl| harness.give(one, &query(1, ttl, 0, "river")));
+        .for_each(|ttl| harness.give(first, &query(1, ttl, 0, "river")));
     assert_eq!(
         (
-            harness.sent(one, kind::HIT).len(),
+            harness.sent(first, kind::HIT).len(),
             lives(&mut harness, other)
         ),
         (1, vec![(2, 1)])
@@ -204,7 +204,7 @@ fn a_search_for_a_leaf_stops_at_enough_hosts_or_at_its_word() {
 }
 
 #[test]
-fn a_leaf_that_floods_is_closed_and_refused_for_a_while() {
+fn a_leaf_that_floods_is_closed_and_rejected_for_a_while() {
     let mut harness = Harness::new(Role::Ultrapeer);
     let leaf = harness.leaf("7.7.7.3:1", &[]);
     (0..=255).for_each(|id| harness.give(leaf, &query(id, 3, 0, "river")));
@@ -221,30 +221,30 @@ fn a_leaf_that_floods_is_closed_and_refused_for_a_while() {
 }
 
 #[test]
-fn a_search_that_cannot_work_is_refused() {
+fn a_search_that_cannot_work_is_rejected() {
     let mut harness = Harness::new(Role::Ultrapeer);
-    let search = |harness: &mut Harness, wanted: Wanted| {
+    let search = |harness: &mut Harness, criteria: SearchCriteria| {
         harness
-            .act(|servent, turn| servent.search(turn, &wanted))
+            .act(|servent, turn| servent.search(turn, &criteria))
             .err()
     };
     assert_eq!(
-        search(&mut harness, Wanted::words("river")),
-        Some(Refused::NoPeers)
+        search(&mut harness, SearchCriteria::words("river")),
+        Some(SearchError::NoPeers)
     );
     harness.ultrapeer("7.7.7.1:1");
     assert_eq!(
-        search(&mut harness, Wanted::words("* a")),
-        Some(Refused::TooShort)
+        search(&mut harness, SearchCriteria::words("* a")),
+        Some(SearchError::TooShort)
     );
     assert_eq!(
-        search(&mut harness, Wanted::words("river ".repeat(50))),
-        Some(Refused::TooLong)
+        search(&mut harness, SearchCriteria::words("river ".repeat(50))),
+        Some(SearchError::TooLong)
     );
     let rejections: Vec<_> = (0..20)
-        .filter_map(|_| search(&mut harness, Wanted::file(Sha1([1; 20]))))
+        .filter_map(|_| search(&mut harness, SearchCriteria::file(Sha1([1; 20]))))
         .collect();
-    assert_eq!(rejections, [Refused::TooMany; 4]);
+    assert_eq!(rejections, [SearchError::TooMany; 4]);
 }
 
 #[test]

@@ -38,7 +38,7 @@ fn is_found(name: &str, text: &str) -> bool {
 }
 
 #[test]
-fn names_are_found_as_people_type_them() {
+fn names_are_found_as_users_type_them() {
     for (name, text) in [
         ("Quiet_River-Song(live).OGG", "song QUIET"),
         ("Rivers of Babylon.ogg", "river"),

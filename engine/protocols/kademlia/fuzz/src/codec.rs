@@ -22,14 +22,14 @@ pub fn check(datagram: &[u8]) -> bool {
     let is_bencode = Raw::parse(datagram).is_ok();
     let message = match Message::decode(datagram) {
         Ok(message) => message,
-        Err(refused) => {
-            if let Some(answer) = refused.answer() {
+        Err(malformed) => {
+            if let Some(response) = malformed.response() {
                 assert!(is_bencode, "responded to invalid bencode");
                 let mut out = Vec::new();
-                answer.encode(&mut out);
-                let answer = Message::decode(&out).expect("an answer is well-formed");
-                assert!(matches!(answer.body, Body::Error(_)));
-                assert!(is_within(answer.transaction, &out));
+                response.encode(&mut out);
+                let response = Message::decode(&out).expect("an answer is well-formed");
+                assert!(matches!(response.body, Body::Error(_)));
+                assert!(is_within(response.transaction, &out));
             }
             return false;
         }
@@ -95,11 +95,11 @@ fn check_bencode(bytes: &[u8]) {
     }
 }
 
-/// Returns whether `part` is a subslice of `whole` rather than a copy.
-fn is_within(part: &[u8], whole: &[u8]) -> bool {
-    let (part, whole) = (part.as_ptr_range(), whole.as_ptr_range());
+/// Returns whether `part` is a subslice of `outer` rather than a copy.
+fn is_within(part: &[u8], outer: &[u8]) -> bool {
+    let (part, outer) = (part.as_ptr_range(), outer.as_ptr_range());
     // An empty slice may point anywhere.
-    part.is_empty() || (part.start >= whole.start && part.end <= whole.end)
+    part.is_empty() || (part.start >= outer.start && part.end <= outer.end)
 }
 
 /// Checks that the decoded fields respect their limits and borrow from the datagram.
@@ -124,7 +124,9 @@ fn check_parts(message: &Message<'_>, datagram: &[u8]) {
         Body::Query(query) => {
             assert_eq!(message.requester, None);
             match query.call {
-                Call::AnnouncePeer { token: given, .. } => token(given),
+                Call::AnnouncePeer {
+                    token: presented, ..
+                } => token(presented),
                 Call::Put(put) => {
                     token(put.token);
                     borrowed(put.value.bytes());
@@ -140,8 +142,8 @@ fn check_parts(message: &Message<'_>, datagram: &[u8]) {
             }
         }
         Body::Reply(reply) => {
-            if let Some(given) = reply.token {
-                token(given);
+            if let Some(presented) = reply.token {
+                token(presented);
             }
             check_reply(&reply, datagram);
         }
@@ -150,15 +152,15 @@ fn check_parts(message: &Message<'_>, datagram: &[u8]) {
 }
 
 fn check_reply(reply: &Reply<'_>, datagram: &[u8]) {
-    let most = datagram.len();
+    let max_len = datagram.len();
     if let Some(nodes) = reply.nodes {
-        assert!(nodes.count() * ContactV4::LEN <= most);
+        assert!(nodes.count() * ContactV4::LEN <= max_len);
         assert!(nodes.iter().count() <= nodes.count());
         let mut addresses = nodes.iter().map(|contact| contact.address);
         assert!(addresses.all(Endpoint::is_contactable));
     }
     if let Some(nodes) = reply.nodes6 {
-        assert!(nodes.count() * ContactV6::LEN <= most);
+        assert!(nodes.count() * ContactV6::LEN <= max_len);
         assert!(nodes.iter().count() <= nodes.count());
         let mut addresses = nodes.iter().map(|contact| contact.address);
         assert!(addresses.all(Endpoint::is_contactable));
@@ -172,7 +174,7 @@ fn check_reply(reply: &Reply<'_>, datagram: &[u8]) {
         });
     }
     // Each peer takes at least `6:` and an address.
-    assert!(peers * 8 <= most);
+    assert!(peers * 8 <= max_len);
     if let Some(value) = reply.item.value {
         assert!(is_within(value.bytes(), datagram));
         assert!(Raw::parse(value.bytes()).is_ok());
@@ -183,11 +185,11 @@ fn check_reply(reply: &Reply<'_>, datagram: &[u8]) {
     }
 }
 
-/// Checks that a message trimmed or padded to a size is otherwise unchanged. `whole` is its unconstrained encoding.
-fn check_shortened(message: &Message<'_>, whole: &[u8]) {
+/// Checks that a message trimmed or padded to a size is otherwise unchanged. `full` is its unconstrained encoding.
+fn check_shortened(message: &Message<'_>, full: &[u8]) {
     let mut out = b"before".to_vec();
     // The limits vary in size but are deterministic for a given message.
-    for limit in [whole.len(), whole.len() * 3 / 4, whole.len() / 3] {
+    for limit in [full.len(), full.len() * 3 / 4, full.len() / 3] {
         out.truncate(6);
         match message.encode_within(limit, &mut out) {
             Ok(()) => {
@@ -196,23 +198,23 @@ fn check_shortened(message: &Message<'_>, whole: &[u8]) {
             }
             Err(too_long) => {
                 assert_eq!(out, b"before", "failed encoding modified the buffer");
-                assert!(too_long.length > limit && too_long.length <= whole.len());
+                assert!(too_long.length > limit && too_long.length <= full.len());
             }
         }
-        let excess = whole.len() - limit;
+        let excess = full.len() - limit;
         if let Some(shorter) = message.without_contacts(excess) {
             let mut out = Vec::new();
             shorter.encode(&mut out);
             assert!(
-                out.len() + excess <= whole.len(),
+                out.len() + excess <= full.len(),
                 "too few contacts were removed"
             );
         }
     }
     if let Body::Query(_) = message.body {
         let mut out = Vec::new();
-        message.encode_padded(whole.len() + 100, &mut out);
-        assert!(out.len() >= whole.len() + 100);
+        message.encode_padded(full.len() + 100, &mut out);
+        assert!(out.len() >= full.len() + 100);
         // Only if the padded datagram is within the decoder's size limit.
         if out.len() <= DATAGRAM_LIMIT_BYTES {
             let padded = Message::decode(&out).expect("padding is passed over");

@@ -51,8 +51,8 @@ fn check_saved(file: &[u8]) -> bool {
     assert_eq!(Saved::decode(&written), Ok(saved));
     // Any single bit flip is detected.
     let mut torn = written;
-    let place = file.len() % torn.len();
-    torn[place] ^= 1 << (file.len() % 8);
+    let position = file.len() % torn.len();
+    torn[position] ^= 1 << (file.len() % 8);
     assert!(Saved::decode(&torn).is_err());
     true
 }
@@ -67,8 +67,8 @@ fn check_magnet(text: &[u8]) -> bool {
     assert_eq!(again, link);
     assert_eq!(again.to_string(), written);
     assert_eq!(again.target(), link.target());
-    let made = Magnet::new(*link.key(), link.salt()).expect("its salt is short enough");
-    assert_eq!(made, link);
+    let rebuilt = Magnet::new(*link.key(), link.salt()).expect("its salt is short enough");
+    assert_eq!(rebuilt, link);
     true
 }
 

@@ -16,7 +16,7 @@ use holdfast_kademlia::krpc::{
 use holdfast_kademlia::{Config, Id, Mutant, Nanos, Node, PutRequest, Request, Saved, Sibling};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
-use side::{Asked, Side};
+use side::{PendingQuery, Side};
 use std::net::{SocketAddrV4, SocketAddrV6};
 use std::num::NonZeroU16;
 use std::sync::Arc;
@@ -174,10 +174,10 @@ impl History {
                 id,
                 extras,
                 named,
-            } => self.answer::<A>(query, id, extras, named),
+            } => self.respond::<A>(query, id, extras, named),
             Op::Answers { rounds, silent } => {
                 for _ in 0..=rounds % 12 {
-                    self.answer_all::<A>(silent);
+                    self.respond_to_all::<A>(silent);
                 }
             }
             Op::Ask {
@@ -186,14 +186,14 @@ impl History {
                 what,
                 target,
                 flags,
-            } => self.ask::<A>(
+            } => self.send_query::<A>(
                 A::address(from),
                 A::id(id, self.is_secure),
                 what,
                 target,
                 flags,
             ),
-            Op::Pass(how) => self.pass(how),
+            Op::Pass(amount) => self.pass(amount),
             Op::Command {
                 what,
                 target,
@@ -231,10 +231,10 @@ impl History {
 
     /// Picks an in-flight query, counting from the newest, and returns its destination and transaction id.
     fn pick<A: Sided>(&mut self, query: u8) -> Option<(A, Vec<u8>)> {
-        let asked = &self.side::<A>().asked;
-        let place = usize::from(query) % asked.len().max(1);
-        let asked = asked.iter().rev().nth(place)?;
-        Some((asked.to, asked.transaction.clone()))
+        let pending = &self.side::<A>().in_flight;
+        let index = usize::from(query) % pending.len().max(1);
+        let pending = pending.iter().rev().nth(index)?;
+        Some((pending.to, pending.transaction.clone()))
     }
 
     /// Returns the id of the node at an address, if known.
@@ -247,7 +247,7 @@ impl History {
     }
 
     /// Delivers a response with fuzzer-chosen contents.
-    fn answer<A: Sided>(&mut self, query: u8, id: u8, extras: u8, named: &[u8]) {
+    fn respond<A: Sided>(&mut self, query: u8, id: u8, extras: u8, named: &[u8]) {
         let Some((to, transaction)) = self.pick::<A>(query) else {
             return;
         };
@@ -260,9 +260,10 @@ impl History {
             0 => self.id_at(to),
             id => A::id(id, is_secure),
         };
-        let asked = self.side::<A>().asked.iter();
-        let mut asked = asked.filter(|asked| asked.to == to && asked.transaction == transaction);
-        let Some(datagram) = asked.next_back().map(|asked| asked.datagram.clone()) else {
+        let pending = self.side::<A>().in_flight.iter();
+        let mut pending =
+            pending.filter(|pending| pending.to == to && pending.transaction == transaction);
+        let Some(datagram) = pending.next_back().map(|pending| pending.datagram.clone()) else {
             return;
         };
         let has = |bit: u8| extras & bit != 0;
@@ -299,7 +300,7 @@ impl History {
                 Some(item) if !has(extras::OTHER_ITEM) => item,
                 _ => &ITEMS[usize::from(extras) % ITEMS.len()],
             };
-            reply.item = told(item, query);
+            reply.item = response_item(item, query);
         }
         let mut datagram = Vec::new();
         Message::reply(&transaction, reply).encode(&mut datagram);
@@ -311,39 +312,39 @@ impl History {
     }
 
     /// Delivers honest responses to all in-flight queries, except from the nodes selected by `silent`.
-    fn answer_all<A: Sided>(&mut self, silent: u8) {
-        let asked = std::mem::take(&mut self.side::<A>().asked);
+    fn respond_to_all<A: Sided>(&mut self, silent: u8) {
+        let pending = std::mem::take(&mut self.side::<A>().in_flight);
         self.advance_to(self.now + ROUND_TRIP);
         let mut left = Vec::new();
-        for asked in asked {
-            let number = asked.to.inhabitant().unwrap_or_default();
+        for pending in pending {
+            let number = pending.to.inhabitant().unwrap_or_default();
             let is_silent = silent & 1 << (number % 8) != 0;
-            let answer = match is_silent {
+            let response = match is_silent {
                 true => None,
-                false => self.honest_answer(&asked),
+                false => self.honest_response(&pending),
             };
-            let to = asked.to;
+            let to = pending.to;
             // Put the query back in flight, so that the checker can match the response to it.
-            left.push(asked);
-            if let Some(answer) = answer {
-                let place = left.len() - 1;
-                let asked = left.remove(place);
-                self.side::<A>().asked.push(asked);
-                self.deliver(to, &answer);
+            left.push(pending);
+            if let Some(response) = response {
+                let index = left.len() - 1;
+                let pending = left.remove(index);
+                self.side::<A>().in_flight.push(pending);
+                self.deliver(to, &response);
             }
         }
         let side = self.side::<A>();
-        left.append(&mut side.asked);
-        side.asked = left;
+        left.append(&mut side.in_flight);
+        side.in_flight = left;
     }
 
     /// Returns an honest node's response, or `None` if no honest node has that address.
-    fn honest_answer<A: Sided>(&mut self, asked: &Asked<A>) -> Option<Vec<u8>> {
-        let number = asked.to.inhabitant()?;
+    fn honest_response<A: Sided>(&mut self, pending: &PendingQuery<A>) -> Option<Vec<u8>> {
+        let number = pending.to.inhabitant()?;
         let Ok(Message {
             body: Body::Query(query),
             ..
-        }) = Message::decode(&asked.datagram)
+        }) = Message::decode(&pending.datagram)
         else {
             panic!("expected a query");
         };
@@ -373,17 +374,20 @@ impl History {
                 if let Some(item) = world::item_of(target)
                     && number % 2 == 0
                 {
-                    reply.item = told(item, number / 2);
+                    reply.item = response_item(item, number / 2);
                 }
             }
             Call::SampleInfohashes { target, .. } => name(target),
-            Call::AnnouncePeer { token: given, .. } | Call::Put(Put { token: given, .. })
-                if given != token =>
-            {
-                let mut answer = Vec::new();
+            Call::AnnouncePeer {
+                token: presented, ..
+            }
+            | Call::Put(Put {
+                token: presented, ..
+            }) if presented != token => {
+                let mut response = Vec::new();
                 let error = ErrorReply::from(ErrorCode::Protocol);
-                Message::error(&asked.transaction, error).encode(&mut answer);
-                return Some(answer);
+                Message::error(&pending.transaction, error).encode(&mut response);
+                return Some(response);
             }
             _ => {}
         }
@@ -393,13 +397,13 @@ impl History {
         ) {
             A::put_contacts(&mut reply, Contacts::from(&closest[..8]));
         }
-        let mut answer = Vec::new();
-        Message::reply(&asked.transaction, reply).encode(&mut answer);
-        Some(answer)
+        let mut response = Vec::new();
+        Message::reply(&pending.transaction, reply).encode(&mut response);
+        Some(response)
     }
 
     /// Delivers an incoming query.
-    fn ask<A: Sided>(&mut self, from: A, id: Id, what: u8, target: u8, flags: u8) {
+    fn send_query<A: Sided>(&mut self, from: A, id: Id, kind: u8, target: u8, flags: u8) {
         let has = |bit: u8| flags & 1 << bit != 0;
         let item = world::item(target);
         let target = world::target(target);
@@ -418,12 +422,12 @@ impl History {
         let token = token.map_or(vec![flags; 8], |(.., token)| token.clone());
         let mut put = item.put(flags >> 5, has(3).then(|| i64::from(flags >> 4)));
         if let Some(signed) = &mut put.mutable
-            && what & 0x80 != 0
+            && kind & 0x80 != 0
         {
             // A sequence number that the signature does not cover.
             signed.sequence ^= 2;
         }
-        let call = match what % 8 {
+        let call = match kind % 8 {
             0 => Call::Ping,
             1 => Call::FindNode { target, want },
             2 => Call::GetPeers {
@@ -469,7 +473,7 @@ impl History {
             is_read_only: has(7) && has(3),
             call,
         };
-        let transaction = [flags, what];
+        let transaction = [flags, kind];
         let mut datagram = Vec::new();
         let length = if has(4) {
             320
@@ -501,8 +505,8 @@ impl History {
         self.v6.wake(self.now, &mut self.rng);
     }
 
-    fn pass(&mut self, how: u8) {
-        let span = match how % 64 {
+    fn pass(&mut self, amount: u8) {
+        let span = match amount % 64 {
             // Powers of two from a millisecond to half a minute.
             short @ 0..16 => (SECOND / 1_000) << short,
             // Up to two hours.
@@ -510,7 +514,7 @@ impl History {
         };
         let until = self.now + span;
         // Wake on time, or late, as on a machine that was suspended.
-        if how & 0x80 == 0 {
+        if amount & 0x80 == 0 {
             self.advance_to(until);
         } else {
             self.now = until;
@@ -541,7 +545,7 @@ impl History {
     fn end(&mut self) {
         let began = self.now;
         let mut wakes = 0;
-        while self.v4.wanted() + self.v6.wanted() > 0 {
+        while self.v4.pending_lookups() + self.v6.pending_lookups() > 0 {
             let next = self.v4.node.wake_at().min(self.v6.node.wake_at());
             self.now = self.now.max(next);
             self.wake();
@@ -580,7 +584,7 @@ fn target_of(datagram: &[u8]) -> Option<Id> {
 }
 
 /// Returns the response fields for one version of an item.
-fn told(item: &'static world::Item, version: u8) -> Item<'static> {
+fn response_item(item: &'static world::Item, version: u8) -> Item<'static> {
     let (sequence, value, signature) = item.version(version);
     let is_mutable = item.key.is_some();
     Item {
@@ -602,10 +606,10 @@ fn contacts<A: Family>(pairs: &[u8], is_secure: bool) -> Vec<Contact<A>> {
 }
 
 /// Builds a lookup request from fuzzer bytes.
-fn request(what: u8, target: u8, flags: u8) -> Request {
+fn request(kind: u8, target: u8, flags: u8) -> Request {
     let item = world::item(target);
     let info_hash = world::target(target);
-    match what % 7 {
+    match kind % 7 {
         0 => Request::FindNode { target: info_hash },
         1 => Request::GetPeers {
             info_hash,

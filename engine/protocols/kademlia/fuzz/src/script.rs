@@ -132,8 +132,8 @@ impl<'a> Cursor<'a> {
         self.take(length)
     }
 
-    fn pairs(&mut self, most: usize) -> &'a [u8] {
-        let count = usize::from(self.byte()) % (most + 1);
+    fn pairs(&mut self, max: usize) -> &'a [u8] {
+        let count = usize::from(self.byte()) % (max + 1);
         self.take(2 * count)
     }
 
@@ -216,12 +216,12 @@ pub fn change(input: &mut Vec<u8>, rng: &mut ChaCha8Rng) {
             let until = (at + rng.random_range(1..4)).min(bounds.len() - 1);
             bounds[at]..bounds[until]
         };
-        let (some, place) = (pick(rng), bounds[rng.random_range(0..bounds.len())]);
+        let (some, position) = (pick(rng), bounds[rng.random_range(0..bounds.len())]);
         match rng.random_range(0..6) {
             0 => drop(input.drain(some)),
             1 => {
                 let steps = input[some].to_vec();
-                input.splice(place..place, steps);
+                input.splice(position..position, steps);
             }
             // Change one byte of a step.
             2 if !some.is_empty() => {
@@ -232,14 +232,14 @@ pub fn change(input: &mut Vec<u8>, rng: &mut ChaCha8Rng) {
             3 => {
                 let family = rng.random_range(0..2);
                 let (from, target) = (rng.random_range(0..64), rng.random_range(0..16));
-                let (ask, store) = [(2, 3), (4, 5)][rng.random_range(0..2)];
+                let (get, store) = [(2, 3), (4, 5)][rng.random_range(0..2)];
                 let (flags, bad): (u8, bool) = (rng.random(), rng.random_ratio(1, 8));
                 let store = store | u8::from(bad) << 7;
                 let steps = [
-                    [10 | family, from, from, ask, target, flags & !4],
+                    [10 | family, from, from, get, target, flags & !4],
                     [10 | family, from, from, store, target, flags | 4],
                 ];
-                input.splice(place..place, steps.concat());
+                input.splice(position..position, steps.concat());
             }
             _ => {
                 let mut step: Vec<u8> = (0..6).map(|_| rng.random()).collect();
@@ -250,7 +250,7 @@ pub fn change(input: &mut Vec<u8>, rng: &mut ChaCha8Rng) {
                 cursor.step();
                 let length = step.len() - cursor.rest.len();
                 step.truncate(length);
-                input.splice(place..place, step);
+                input.splice(position..position, step);
             }
         }
     }

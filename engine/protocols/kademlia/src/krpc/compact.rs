@@ -251,10 +251,10 @@ impl<'a, A: Endpoint> Contacts<'a, A> {
 
     /// Returns the list without its last `count` contacts.
     pub fn without_last(&self, count: usize) -> Contacts<'a, A> {
-        let kept = self.count().saturating_sub(count);
+        let retained = self.count().saturating_sub(count);
         Contacts(match self.0 {
-            Form::Compact(bytes) => Form::Compact(&bytes[..kept * Contact::<A>::LEN]),
-            Form::Slice(slice) => Form::Slice(&slice[..kept]),
+            Form::Compact(bytes) => Form::Compact(&bytes[..retained * Contact::<A>::LEN]),
+            Form::Slice(slice) => Form::Slice(&slice[..retained]),
         })
     }
 
@@ -387,7 +387,7 @@ impl<'a> Peers<'a> {
     }
 
     pub(super) fn write(&self, out: &mut Vec<u8>) {
-        fn each<A: Endpoint>(peers: &[A], list: &mut List<'_>) {
+        fn write_peers<A: Endpoint>(peers: &[A], list: &mut List<'_>) {
             for peer in peers {
                 list.bytes_with(A::LEN, |out| peer.write(out));
             }
@@ -395,8 +395,8 @@ impl<'a> Peers<'a> {
         match self.0 {
             PeersForm::List(list) => out.extend_from_slice(list.bytes()),
             PeersForm::Packed(bytes) => bencode::write_bytes(out, bytes),
-            PeersForm::V4(peers) => bencode::write_list(out, |list| each(peers, list)),
-            PeersForm::V6(peers) => bencode::write_list(out, |list| each(peers, list)),
+            PeersForm::V4(peers) => bencode::write_list(out, |list| write_peers(peers, list)),
+            PeersForm::V6(peers) => bencode::write_list(out, |list| write_peers(peers, list)),
         }
     }
 }

@@ -206,7 +206,7 @@ impl<'a> Malformed<'a> {
     }
 
     /// Returns the error response to send, if the datagram was a query. Other messages never get a response.
-    pub fn answer(&self) -> Option<Message<'a>> {
+    pub fn response(&self) -> Option<Message<'a>> {
         let error = ErrorReply::from(self.problem.code());
         self.transaction.map(|t| Message::error(t, error))
     }

@@ -252,7 +252,7 @@ impl<'a> Query<'a> {
             sequence,
             signature,
             target,
-            given,
+            token_field,
             value,
             want,
         ] = select(
@@ -293,7 +293,7 @@ impl<'a> Query<'a> {
             b"announce_peer" => Call::AnnouncePeer {
                 info_hash: id(info_hash, "info_hash")?,
                 port: AnnouncedPort::read(port, implied_port, planted)?,
-                token: token(given)?.ok_or(Problem::Missing("token"))?,
+                token: token(token_field)?.ok_or(Problem::Missing("token"))?,
                 is_seed: flag(seed),
             },
             b"get" => Call::Get {
@@ -302,7 +302,7 @@ impl<'a> Query<'a> {
                 want: Want::read(want),
             },
             b"put" => Call::Put(Put {
-                token: token(given)?.ok_or(Problem::Missing("token"))?,
+                token: token(token_field)?.ok_or(Problem::Missing("token"))?,
                 value: match value {
                     Some(_) => storable(raw(envelope.arguments, "v")?)?,
                     None => return Err(Problem::Missing("v")),
@@ -362,7 +362,7 @@ impl<'a> Query<'a> {
                 is_seed,
             } => {
                 arguments.bytes(b"id", own);
-                let given = match port {
+                let explicit_port = match port {
                     AnnouncedPort::Given(port) => Some(port),
                     AnnouncedPort::Implied { fallback } => {
                         arguments.integer(b"implied_port", 1);
@@ -370,7 +370,7 @@ impl<'a> Query<'a> {
                     }
                 };
                 arguments.bytes(b"info_hash", info_hash.as_bytes());
-                if let Some(port) = given {
+                if let Some(port) = explicit_port {
                     arguments.integer(b"port", i64::from(port.get()));
                 }
                 if is_seed {

@@ -107,7 +107,7 @@ impl<'a> Reply<'a> {
             samples,
             sequence,
             signature,
-            given,
+            token_field,
             value,
             values,
         ] = select(
@@ -133,7 +133,7 @@ impl<'a> Reply<'a> {
             id: id(own, "id")?,
             nodes: lenient(optional_bytes(nodes, "nodes")).map(Contacts::compact),
             nodes6: lenient(optional_bytes(nodes6, "nodes6")).map(Contacts::compact),
-            token: lenient(token(given)),
+            token: lenient(token(token_field)),
             peers: Peers::read(values),
             scrape: match scrape {
                 (Some(seeds), Some(peers)) => Some(Scrape { seeds, peers }),

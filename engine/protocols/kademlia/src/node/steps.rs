@@ -40,7 +40,7 @@ impl<A: Endpoint> Node<A> {
             // Both the original query and its retry got a response.
             return;
         }
-        let step = lookup.answered(path, index, rpc.sent, now);
+        let step = lookup.record_response(path, index, rpc.sent, now);
         lookup.paths[path][index].token = Token::of(reply.token);
         lookup.note_version(contact.address, &reply.item);
         let named = A::contacts(reply);
@@ -59,7 +59,7 @@ impl<A: Endpoint> Node<A> {
         }
         lookup.take_values(contact, reply, config.mutant, out);
         for contact in unverified {
-            self.table.heard(now, contact, None, &config);
+            self.table.record_response(now, contact, None, &config);
         }
         self.advance(now, id, rng, out);
     }
@@ -104,9 +104,9 @@ impl<A: Endpoint> Node<A> {
             let missed = self.lookup(id).map(|lookup| lookup.missed(own));
             let missed = missed.unwrap_or_default();
             for (contact, token) in holders {
-                let there = missed.iter().find(|(at, _)| *at == contact.address);
-                let there = there.map(|(_, sequence)| *sequence);
-                let Some(call) = request.store_call(token.bytes(), self.port, there) else {
+                let stored = missed.iter().find(|(at, _)| *at == contact.address);
+                let stored = stored.map(|(_, sequence)| *sequence);
+                let Some(call) = request.store_call(token.bytes(), self.port, stored) else {
                     continue;
                 };
                 let to = (contact.address, Some(contact.id));

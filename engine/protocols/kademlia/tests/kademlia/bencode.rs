@@ -34,11 +34,11 @@ fn what_is_wellformed_is_read_whole_and_known_for_canonical() {
 }
 
 #[test]
-fn what_is_not_is_refused_with_its_place() {
+fn invalid_input_is_rejected_with_its_offset() {
     for case in cases("refused") {
         let (text, error) = (case[0].as_str(), case[1].as_str());
-        let refused = Raw::parse(text.expect("a text").as_bytes()).expect_err("it is refused");
-        assert_eq!(refused.to_string(), error.expect("a text"), "{case}");
+        let rejection = Raw::parse(text.expect("a text").as_bytes()).expect_err("it is refused");
+        assert_eq!(rejection.to_string(), error.expect("a text"), "{case}");
     }
 }
 
@@ -85,7 +85,7 @@ fn elements_are_limited() {
 }
 
 #[test]
-fn a_dictionary_and_a_list_are_read_piece_by_piece() {
+fn a_dictionary_and_a_list_are_read_incrementally() {
     let mut decoder = Decoder::new(b"d1:ali1e3:xyzd1:kleee1:bi7ee");
     decoder.dictionary().expect("a dictionary");
     assert_eq!(decoder.key(), Ok(Some(&b"a"[..])));
@@ -101,8 +101,8 @@ fn a_dictionary_and_a_list_are_read_piece_by_piece() {
     assert_eq!(decoder.raw().map(Raw::bytes), Ok(&b"i7e"[..]));
     assert_eq!(decoder.key(), Ok(None));
     assert_eq!(decoder.finish(), Ok(()));
-    let wrong = Decoder::new(b"le").dictionary().expect_err("it is a list");
-    assert_eq!(wrong.kind, ErrorKind::WrongType("dictionary"));
+    let error = Decoder::new(b"le").dictionary().expect_err("it is a list");
+    assert_eq!(error.kind, ErrorKind::WrongType("dictionary"));
 }
 
 #[test]
@@ -181,7 +181,7 @@ fn theirs(bytes: &[u8]) -> Option<Tree> {
 
 /// Bytes that are often nearly bencode.
 fn nearly() -> impl Strategy<Value = Vec<u8>> {
-    let pieces = prop::sample::select(vec![
+    let fragments = prop::sample::select(vec![
         "i",
         "e",
         "l",
@@ -205,7 +205,7 @@ fn nearly() -> impl Strategy<Value = Vec<u8>> {
         "20:",
         "i99999999999999999999e",
     ]);
-    prop::collection::vec(pieces, 0..16).prop_map(|pieces| pieces.concat().into_bytes())
+    prop::collection::vec(fragments, 0..16).prop_map(|fragments| fragments.concat().into_bytes())
 }
 
 proptest! {

@@ -7,7 +7,7 @@ use std::path::Path;
 /// The datagrams and what they say.
 pub const MESSAGES: &str = include_str!("../../../../../fixtures/kademlia/messages.json");
 /// The datagrams that are refused.
-pub const REFUSED: &str = include_str!("../../../../../fixtures/kademlia/refused.json");
+pub const REJECTED: &str = include_str!("../../../../../fixtures/kademlia/refused.json");
 /// Bencode, right and wrong.
 pub const BENCODE: &str = include_str!("../../../../../fixtures/kademlia/bencode.json");
 /// The Bloom filter of BEP 33.
@@ -53,8 +53,8 @@ pub fn datagram(case: &Value) -> Vec<u8> {
 
 /// The datagrams of other clients, by name.
 pub fn corpus() -> BTreeMap<String, Vec<u8>> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../fixtures/kademlia/corpus");
-    let files = std::fs::read_dir(folder).expect("the fixtures are there");
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../fixtures/kademlia/corpus");
+    let files = std::fs::read_dir(directory).expect("the fixtures are there");
     let paths = files.map(|file| file.expect("it is there").path());
     let named = paths.filter_map(|path| {
         let name = path.file_name()?.to_str()?.strip_suffix(".krpc")?;

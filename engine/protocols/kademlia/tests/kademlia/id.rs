@@ -36,14 +36,14 @@ fn a_text_of_forty_digits_is_an_id() {
     assert_eq!(id.to_string(), text.to_lowercase());
     assert_eq!(serde_json::to_string(&id).ok(), Some(format!("\"{id}\"")));
     assert_eq!(serde_json::from_str(&format!("\"{id}\"")).ok(), Some(id));
-    for wrong in [
+    for invalid in [
         "",
         &text[1..],
         &format!("{text}0"),
         &text.replace('a', "g"),
         &text.replace("01", "+1"),
     ] {
-        assert!(wrong.parse::<Id>().is_err(), "{wrong}");
+        assert!(invalid.parse::<Id>().is_err(), "{invalid}");
     }
     // As many bytes, but not as many characters.
     assert!("é".repeat(20).parse::<Id>().is_err());
@@ -81,7 +81,7 @@ proptest! {
     }
 
     #[test]
-    fn random_ids_share_what_they_are_asked_to(id in ids(), shared in 0..200_u32, seed in any::<u64>()) {
+    fn random_ids_share_the_requested_prefix(id in ids(), shared in 0..200_u32, seed in any::<u64>()) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         prop_assert!(id.random_with_prefix(shared, &mut rng).shared_bits(id) >= shared.min(160));
         let at_depth = id.random_at_depth(shared, &mut rng).map(|other| other.shared_bits(id));

@@ -84,23 +84,23 @@ fn items_are_hashed_and_signed_as_in_bep_44() {
             Found::verify(&item, target, b"other"),
             Err(ItemError::WrongTarget)
         );
-        refuses_what_was_changed(found);
+        assert_rejects_changes(found);
     }
     assert_eq!(mutable, 2);
 }
 
-fn refuses_what_was_changed(item: MutableItem<'_>) {
+fn assert_rejects_changes(item: MutableItem<'_>) {
     assert_eq!(item.verify(), Ok(()));
-    let wrong = Err(ItemError::WrongSignature);
+    let expected = Err(ItemError::WrongSignature);
     let sequence = item.sequence + 1;
-    assert_eq!(MutableItem { sequence, ..item }.verify(), wrong);
+    assert_eq!(MutableItem { sequence, ..item }.verify(), expected);
     assert_eq!(
         MutableItem {
             salt: b"Foobar",
             ..item
         }
         .verify(),
-        wrong
+        expected
     );
     assert_eq!(
         MutableItem {
@@ -108,7 +108,7 @@ fn refuses_what_was_changed(item: MutableItem<'_>) {
             ..item
         }
         .verify(),
-        wrong
+        expected
     );
     for bit in 0..512 {
         let mut signature = *item.signature;
@@ -119,7 +119,7 @@ fn refuses_what_was_changed(item: MutableItem<'_>) {
                 ..item
             }
             .verify(),
-            wrong,
+            expected,
             "bit {bit}"
         );
     }
@@ -184,7 +184,7 @@ fn limits_of_items_hold() {
 }
 
 #[test]
-fn keys_under_which_anything_is_signed_are_refused() {
+fn keys_under_which_anything_is_signed_are_rejected() {
     // The neutral element, and the point of order two.
     let neutral: [u8; 32] = std::array::from_fn(|i| u8::from(i == 0));
     let mut order_two = [0xff; 32];
@@ -210,7 +210,7 @@ fn keys_under_which_anything_is_signed_are_refused() {
 #[test]
 fn half_an_item_is_none() {
     let (key, signature) = ([1; 32], [2; 64]);
-    let whole = Item {
+    let complete = Item {
         value: Some(value(b"i1e")),
         key: Some(&key),
         sequence: Some(1),
@@ -223,22 +223,28 @@ fn half_an_item_is_none() {
     assert_eq!(
         missing(Item {
             value: None,
-            ..whole
+            ..complete
         }),
         "v"
     );
-    assert_eq!(missing(Item { key: None, ..whole }), "k");
+    assert_eq!(
+        missing(Item {
+            key: None,
+            ..complete
+        }),
+        "k"
+    );
     assert_eq!(
         missing(Item {
             sequence: None,
-            ..whole
+            ..complete
         }),
         "seq"
     );
     assert_eq!(
         missing(Item {
             signature: None,
-            ..whole
+            ..complete
         }),
         "sig"
     );
@@ -290,7 +296,7 @@ fn links_are_read_in_any_spelling_and_nothing_else_is() {
     }
     let salt = "00".repeat(SALT_LIMIT_BYTES);
     assert!(read(&format!("{plain}&s={salt}")).is_ok());
-    for (wrong, error) in [
+    for (invalid, error) in [
         ("".to_string(), MagnetError::NotMagnet),
         (plain.replace("magnet:?", "magnet:"), MagnetError::NotMagnet),
         ("magnet:?".to_string(), MagnetError::NoKey),
@@ -312,7 +318,7 @@ fn links_are_read_in_any_spelling_and_nothing_else_is() {
             MagnetError::TooLong,
         ),
     ] {
-        assert_eq!(read(&wrong), Err(error), "{wrong}");
+        assert_eq!(read(&invalid), Err(error), "{invalid}");
     }
 }
 
@@ -327,7 +333,7 @@ fn a_pointer_is_a_dictionary_with_one_info_hash() {
     assert_eq!(read_pointer(value(&pointer)), Some(id));
     let more = b"d1:a0:2:ih20:aaaaaaaaaaaaaaaaaaaa1:zlee";
     assert_eq!(read_pointer(value(more)), Some(Id::new([b'a'; 20])));
-    for wrong in [
+    for invalid in [
         &b"de"[..],
         b"le",
         b"i1e",
@@ -335,7 +341,7 @@ fn a_pointer_is_a_dictionary_with_one_info_hash() {
         b"d2:ihi1ee",
         b"d2:ih20:aaaaaaaaaaaaaaaaaaaa2:ih20:bbbbbbbbbbbbbbbbbbbbe",
     ] {
-        assert_eq!(read_pointer(value(wrong)), None);
+        assert_eq!(read_pointer(value(invalid)), None);
     }
 }
 
@@ -381,9 +387,13 @@ fn filters_are_those_of_bep_33() {
 #[test]
 fn estimates_are_finite_at_both_ends() {
     assert_eq!(BloomFilter::new().estimate(), 0.0);
-    let mut one = BloomFilter::new();
-    one.insert(IpAddr::V4(Ipv4Addr::new(192, 168, 1, 1)));
-    assert!((one.estimate() - 1.0).abs() < 0.01, "{}", one.estimate());
+    let mut single = BloomFilter::new();
+    single.insert(IpAddr::V4(Ipv4Addr::new(192, 168, 1, 1)));
+    assert!(
+        (single.estimate() - 1.0).abs() < 0.01,
+        "{}",
+        single.estimate()
+    );
     let full = BloomFilter::from(&[0xff; 256]).estimate();
     assert!((7_700.0..7_900.0).contains(&full), "{full}");
 }

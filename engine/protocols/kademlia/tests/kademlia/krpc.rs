@@ -62,18 +62,18 @@ fn id(id: Id) -> Json {
 
 /// An object without what is not there.
 fn object<const N: usize>(entries: [(&str, Option<Json>); N]) -> Json {
-    let there = entries
+    let present = entries
         .into_iter()
         .filter_map(|(key, value)| Some((key.to_string(), value?)));
-    Json::Object(there.collect())
+    Json::Object(present.collect())
 }
 
-fn wanted(want: Option<Want>) -> Option<Json> {
+fn want_json(want: Option<Want>) -> Option<Json> {
     want.map(|want| {
         let families = [(want.ipv4, "n4"), (want.ipv6, "n6")];
         families
             .iter()
-            .filter(|(there, _)| *there)
+            .filter(|(is_present, _)| *is_present)
             .map(|(_, name)| *name)
             .collect()
     })
@@ -87,7 +87,7 @@ fn arguments(query: &Query<'_>) -> Json {
         Call::FindNode { target, want }
         | Call::SampleInfohashes { target, want }
         | Call::Unknown { target, want, .. } => {
-            object([own, ("target", Some(id(target))), ("want", wanted(want))])
+            object([own, ("target", Some(id(target))), ("want", want_json(want))])
         }
         Call::GetPeers {
             info_hash,
@@ -97,7 +97,7 @@ fn arguments(query: &Query<'_>) -> Json {
         } => object([
             own,
             ("info_hash", Some(id(info_hash))),
-            ("want", wanted(want)),
+            ("want", want_json(want)),
             ("noseed", flag(no_seeds)),
             ("scrape", flag(scrape)),
         ]),
@@ -128,7 +128,7 @@ fn arguments(query: &Query<'_>) -> Json {
             own,
             ("target", Some(id(target))),
             ("seq", sequence.map(|sequence| json!(sequence))),
-            ("want", wanted(want)),
+            ("want", want_json(want)),
         ]),
         Call::Put(put) => object([
             own,
@@ -150,8 +150,8 @@ fn arguments(query: &Query<'_>) -> Json {
 }
 
 fn contacts<A: Endpoint>(contacts: Option<Contacts<'_, A>>) -> Option<Json> {
-    let one = |contact: Contact<A>| json!([id(contact.id), contact.address.to_string()]);
-    contacts.map(|contacts| contacts.iter().map(one).collect())
+    let to_json = |contact: Contact<A>| json!([id(contact.id), contact.address.to_string()]);
+    contacts.map(|contacts| contacts.iter().map(to_json).collect())
 }
 
 fn returns(reply: &Reply<'_>) -> Json {
@@ -232,17 +232,17 @@ fn datagrams_say_what_the_beps_say() {
 }
 
 #[test]
-fn what_is_wrong_is_refused_and_only_queries_are_answered() {
-    for case in cases(fixtures::REFUSED) {
+fn malformed_messages_are_rejected_and_only_queries_get_a_response() {
+    for case in cases(fixtures::REJECTED) {
         let name = text(&case, "name");
         let datagram = datagram(&case);
-        let refused = Message::decode(&datagram).expect_err(name);
-        assert_eq!(refused.to_string(), text(&case, "problem"), "{name}");
-        let answer = refused.answer().map(|answer| encoded(&answer));
+        let malformed = Message::decode(&datagram).expect_err(name);
+        assert_eq!(malformed.to_string(), text(&case, "problem"), "{name}");
+        let response = malformed.response().map(|response| encoded(&response));
         let code = case["answer"].as_i64();
-        assert_eq!(answer.is_some(), code.is_some(), "{name}");
-        let Some(answer) = answer else { continue };
-        match Message::decode(&answer) {
+        assert_eq!(response.is_some(), code.is_some(), "{name}");
+        let Some(response) = response else { continue };
+        match Message::decode(&response) {
             Ok(Message {
                 transaction: b"aa",
                 body: Body::Error(error),
@@ -298,9 +298,9 @@ fn datagrams_beyond_the_limit_are_not_looked_at() {
     datagram.extend_from_slice(format!("{length}:").as_bytes());
     datagram.resize(datagram.len() + length, b'x');
     datagram.push(b'e');
-    let refused = Message::decode(&datagram).expect_err("it is too long");
-    assert_eq!(refused.problem, Problem::TooLarge);
-    assert_eq!(refused.answer(), None);
+    let malformed = Message::decode(&datagram).expect_err("it is too long");
+    assert_eq!(malformed.problem, Problem::TooLarge);
+    assert_eq!(malformed.response(), None);
 }
 
 #[test]
@@ -385,8 +385,8 @@ fn a_reply_that_is_too_long_loses_peers_and_no_nodes() {
         };
         assert_eq!(read.nodes, reply.nodes);
         assert_eq!(read.token, reply.token);
-        let kept = read.peers.iter().count();
-        assert!(kept > 10 && read.peers.iter().eq(reply.peers.iter().take(kept)));
+        let retained = read.peers.iter().count();
+        assert!(retained > 10 && read.peers.iter().eq(reply.peers.iter().take(retained)));
     }
 }
 
@@ -463,7 +463,7 @@ fn where_nothing_can_be_sent_is_no_contact() {
 }
 
 #[test]
-fn samples_and_items_are_told_from_none() {
+fn samples_and_items_are_distinguished_from_none() {
     let none = Reply::new(Id::ZERO);
     let empty = Samples {
         ids: Ids::compact(b""),
@@ -504,12 +504,12 @@ fn a_query_is_padded_to_the_byte() {
         let mut padded = Vec::new();
         query.encode_padded(length, &mut padded);
         // The shortest padding is five bytes; that of 9 bytes and that of 10 differ by two.
-        let most = match length {
+        let max_len = match length {
             _ if length <= plain => plain,
             _ if length < plain + 5 => plain + 5,
             _ => length + 1,
         };
-        assert!((length..=most).contains(&padded.len()), "{length}");
+        assert!((length..=max_len).contains(&padded.len()), "{length}");
         others += usize::from(length >= plain + 5 && padded.len() != length);
         assert_eq!(Message::decode(&padded), Ok(query));
     }
@@ -534,7 +534,7 @@ fn what_need_not_be_there_may_be_nonsense() {
 /// Some clients write several peers into one string.
 #[test]
 fn peers_are_read_however_they_are_packed() {
-    let told = |values: &str| -> Vec<String> {
+    let parse_peers = |values: &str| -> Vec<String> {
         let datagram = format!("d1:rd2:id20:abcdefghij01234567896:values{values}e1:t2:aa1:y1:re");
         let message = Message::decode(datagram.as_bytes()).expect("it is well-formed");
         let Body::Reply(reply) = message.body else {
@@ -543,19 +543,23 @@ fn peers_are_read_however_they_are_packed() {
         reply.peers.iter().map(|peer| peer.to_string()).collect()
     };
     let [a, b] = ["97.98.99.100:25958", "65.66.67.68:17734"];
-    assert_eq!(told("l6:abcdef6:ABCDEFe"), [a, b]);
-    assert_eq!(told("l12:abcdefABCDEFe"), [a, b]);
-    assert_eq!(told("12:abcdefABCDEF"), [a, b]);
+    assert_eq!(parse_peers("l6:abcdef6:ABCDEFe"), [a, b]);
+    assert_eq!(parse_peers("l12:abcdefABCDEFe"), [a, b]);
+    assert_eq!(parse_peers("12:abcdefABCDEF"), [a, b]);
     assert_eq!(
-        told("l24:abcdefABCDEFabcdefABCDEF6:abcdefe"),
+        parse_peers("l24:abcdefABCDEFabcdefABCDEF6:abcdefe"),
         [a, b, a, b, a]
     );
     assert_eq!(
-        told("l7:abcdefg6:abcdefe"),
+        parse_peers("l7:abcdefg6:abcdefe"),
         [a],
         "what is no peer is passed over"
     );
-    assert!(told("7:abcdefg").is_empty() && told("le").is_empty() && told("0:").is_empty());
+    assert!(
+        parse_peers("7:abcdefg").is_empty()
+            && parse_peers("le").is_empty()
+            && parse_peers("0:").is_empty()
+    );
 }
 
 /// Some nodes drop what is longer than a reply may be.

@@ -13,9 +13,9 @@ const REQUESTER: &str = "127.0.200.1:30000";
 /// The torrent that they were about.
 const TORRENT: Id = Id::new(*b"mnopqrstuvwxyz123456");
 
-struct Heard(BTreeMap<String, Vec<u8>>);
+struct Recording(BTreeMap<String, Vec<u8>>);
 
-impl Heard {
+impl Recording {
     fn message(&self, name: &str) -> Message<'_> {
         let name = format!("libtorrent-{name}");
         let datagram = self
@@ -40,21 +40,21 @@ impl Heard {
     }
 }
 
-fn heard() -> Heard {
-    Heard(fixtures::corpus())
+fn load_recording() -> Recording {
+    Recording(fixtures::corpus())
 }
 
 #[test]
 fn every_datagram_is_read_and_names_the_client() {
-    let heard = heard();
-    let names = heard
+    let recording = load_recording();
+    let names = recording
         .0
         .keys()
         .filter_map(|name| name.strip_prefix("libtorrent-"));
     let names: Vec<&str> = names.collect();
     assert!(names.len() >= 30, "{}", names.len());
     for name in names {
-        let message = heard.message(name);
+        let message = recording.message(name);
         assert_eq!(message.version, Some(&b"LT\x02\x11"[..]), "{name}");
         match message.body {
             Body::Query(query) => {
@@ -75,7 +75,7 @@ fn every_datagram_is_read_and_names_the_client() {
 
 #[test]
 fn errors_have_the_numbers_of_the_beps() {
-    let heard = heard();
+    let recording = load_recording();
     for (name, number) in [
         ("announce_peer-error-token", 203),
         ("unknown-without-target-error", 203),
@@ -84,7 +84,7 @@ fn errors_have_the_numbers_of_the_beps() {
         ("put-error-salt", 207),
         ("put-error-cas", 301),
     ] {
-        match heard.message(name).body {
+        match recording.message(name).body {
             Body::Error(error) => assert_eq!(error.code.number(), number, "{name}"),
             other => panic!("{name}: {other:?}"),
         }
@@ -93,13 +93,13 @@ fn errors_have_the_numbers_of_the_beps() {
 
 #[test]
 fn nodes_and_peers_are_where_they_listen() {
-    let heard = heard();
+    let recording = load_recording();
     for name in [
         "find_node-reply",
         "unknown-with-target-reply",
         "get_peers-reply-nodes",
     ] {
-        let nodes: Vec<_> = heard
+        let nodes: Vec<_> = recording
             .reply(name)
             .nodes
             .expect("it has nodes")
@@ -113,13 +113,13 @@ fn nodes_and_peers_are_where_they_listen() {
             assert!(is_requester || node.address.port() == 19_999 + u16::from(number));
         }
     }
-    let both = heard.reply("find_node-reply-both-families");
+    let both = recording.reply("find_node-reply-both-families");
     assert_eq!(both.nodes.map(|nodes| nodes.count()), Some(8));
     assert_eq!(both.nodes6.map(|nodes| nodes.iter().count()), Some(8));
-    let six = heard.reply("find_node-reply-ipv6");
+    let six = recording.reply("find_node-reply-ipv6");
     assert!(six.nodes.is_none() && six.nodes6.is_some());
 
-    let peer = |name| heard.reply(name).peers.iter().collect::<Vec<_>>();
+    let peer = |name| recording.reply(name).peers.iter().collect::<Vec<_>>();
     assert_eq!(
         peer("get_peers-reply-peers"),
         ["127.0.200.1:6881".parse().expect("one")]
@@ -128,9 +128,9 @@ fn nodes_and_peers_are_where_they_listen() {
         peer("get_peers-reply-peers-ipv6"),
         ["[::1]:6881".parse().expect("one")]
     );
-    assert!(heard.reply("get_peers-reply-nodes").token.is_some());
+    assert!(recording.reply("get_peers-reply-nodes").token.is_some());
 
-    let scrape = heard
+    let scrape = recording
         .reply("get_peers-reply-scrape")
         .scrape
         .expect("it was asked for");
@@ -139,7 +139,7 @@ fn nodes_and_peers_are_where_they_listen() {
     assert!((peers.estimate() - 1.0).abs() < 0.01);
     assert_eq!(BloomFilter::from(scrape.seeds), BloomFilter::new());
 
-    let samples = heard
+    let samples = recording
         .reply("sample_infohashes-reply")
         .samples
         .expect("it was asked for");
@@ -149,13 +149,13 @@ fn nodes_and_peers_are_where_they_listen() {
 
 #[test]
 fn items_come_back_as_they_were_stored() {
-    let heard = heard();
+    let recording = load_recording();
     let value = holdfast_kademlia::bencode::Raw::parse(b"12:Hello World!").expect("a value");
-    let item = heard.reply("get-reply-immutable").item;
+    let item = recording.reply("get-reply-immutable").item;
     let found = Found::verify(&item, immutable_target(value), b"");
     assert_eq!(found, Ok(Found::Immutable(value)));
 
-    let item = heard.reply("get-reply-mutable").item;
+    let item = recording.reply("get-reply-mutable").item;
     let key = item.key.expect("it has a key");
     let found = Found::verify(&item, mutable_target(key, b"foobar"), b"foobar");
     let Ok(Found::Mutable(found)) = found else {
@@ -164,24 +164,24 @@ fn items_come_back_as_they_were_stored() {
     assert_eq!((found.value, found.sequence), (value, 1));
 
     // What is not newer than what was asked for has a sequence number alone.
-    let old = heard.reply("get-reply-mutable-not-newer").item;
+    let old = recording.reply("get-reply-mutable-not-newer").item;
     assert_eq!(
         (old.value, old.key, old.signature, old.sequence),
         (None, None, None, Some(1))
     );
-    assert_eq!(heard.reply("get-reply-nothing").item.sequence, None);
+    assert_eq!(recording.reply("get-reply-nothing").item.sequence, None);
 }
 
 #[test]
 fn what_it_signs_and_announces_is_right() {
-    let heard = heard();
-    let Call::Put(put) = heard.query("put-mutable").call else {
+    let recording = load_recording();
+    let Call::Put(put) = recording.query("put-mutable").call else {
         panic!("it puts")
     };
     let mutable = put.mutable.expect("it is mutable");
     assert_eq!((mutable.salt, mutable.cas), (&b"salt"[..], None));
     assert_eq!(MutableItem::of_put(mutable, put.value).verify(), Ok(()));
-    let Call::Put(put) = heard.query("put").call else {
+    let Call::Put(put) = recording.query("put").call else {
         panic!("it puts")
     };
     assert_eq!(
@@ -189,7 +189,7 @@ fn what_it_signs_and_announces_is_right() {
         (&b"9:some text"[..], None)
     );
 
-    match heard.query("announce_peer").call {
+    match recording.query("announce_peer").call {
         Call::AnnouncePeer {
             info_hash,
             port: AnnouncedPort::Given(port),
@@ -201,7 +201,7 @@ fn what_it_signs_and_announces_is_right() {
         }
         other => panic!("{other:?}"),
     }
-    match heard.query("sample_infohashes").call {
+    match recording.query("sample_infohashes").call {
         Call::SampleInfohashes { target, want } => assert_eq!((target, want), (TORRENT, None)),
         other => panic!("{other:?}"),
     }

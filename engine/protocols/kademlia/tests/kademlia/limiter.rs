@@ -101,7 +101,7 @@ fn sources_that_are_silent_are_forgotten() {
 }
 
 #[test]
-fn those_for_whom_there_is_no_place_share_a_rate() {
+fn sources_without_a_slot_share_a_rate() {
     let limits = RateLimits {
         sources: 10,
         others_per_second: 3,
@@ -126,7 +126,7 @@ fn those_for_whom_there_is_no_place_share_a_rate() {
 }
 
 #[test]
-fn answers_stay_within_their_rate() {
+fn responses_stay_within_their_rate() {
     let limits = RateLimits {
         bytes_per_second: 10_000,
         byte_burst: 2_000,
@@ -135,17 +135,17 @@ fn answers_stay_within_their_rate() {
     let mut limiter = Limiter::default();
     let mut sent = 0;
     for millisecond in 0..10_000 {
-        if limiter.admit_answer(millisecond * SECOND / 1_000, 300, &limits) {
+        if limiter.admit_response(millisecond * SECOND / 1_000, 300, &limits) {
             sent += 300;
         }
     }
     assert!((99_000..=102_000).contains(&sent), "{sent}");
     // What is longer than the burst is not kept back for ever.
     let mut limiter = Limiter::default();
-    assert!(limiter.admit_answer(0, 5_000, &limits));
-    assert!(!limiter.admit_answer(SECOND / 4, 1, &limits));
-    assert!(limiter.admit_answer(SECOND, 5_000, &limits));
-    assert!(limiter.admit_answer(Nanos::MAX, usize::MAX, &limits));
+    assert!(limiter.admit_response(0, 5_000, &limits));
+    assert!(!limiter.admit_response(SECOND / 4, 1, &limits));
+    assert!(limiter.admit_response(SECOND, 5_000, &limits));
+    assert!(limiter.admit_response(Nanos::MAX, usize::MAX, &limits));
 }
 
 #[test]
@@ -153,7 +153,7 @@ fn without_limits_everything_is_admitted() {
     let (mut limiter, limits) = (Limiter::default(), RateLimits::NONE);
     for n in 0..10_000 {
         assert!(limiter.admit(0, ip(n % 3), &limits));
-        assert!(limiter.admit_answer(0, 1_000, &limits));
+        assert!(limiter.admit_response(0, 1_000, &limits));
     }
     assert_eq!(limiter.source_count(), 0);
 }
@@ -168,13 +168,13 @@ proptest! {
     #[test]
     fn no_source_has_more_than_its_rate(
         queries in prop::collection::vec((0..SECOND / 4, 0_u32..6), 1..600),
-        places in 0_usize..6,
+        slots in 0_usize..6,
     ) {
         let limits = RateLimits {
             queries_per_second: 4,
             query_burst: 5,
             block: 3 * SECOND,
-            sources: places,
+            sources: slots,
             others_per_second: 2,
             ..RateLimits::default()
         };
@@ -186,7 +186,7 @@ proptest! {
             if limiter.admit(now, ip(source), &limits) {
                 admitted[source as usize].push(now);
             }
-            prop_assert!(limiter.source_count() <= places);
+            prop_assert!(limiter.source_count() <= slots);
         }
         // A source that loses its place while its bucket is full, and none else, may add the shared rate to its own.
         let (rate, burst) = (4 + 2, 5 + 2);

@@ -85,16 +85,16 @@ fn query(datagram: &[u8]) -> (&[u8], Query<'_>) {
 
 /// Sends the example query of BEP 5.
 #[test]
-fn the_example_of_the_bep_is_answered_with_the_closest_nodes() {
+fn the_example_of_the_bep_gets_the_closest_nodes_in_response() {
     let mut world = World::new(Config::default(), 20);
     for (ro, sent) in [("", 2), ("2:roi1e", 1)] {
-        let asked = format!(
+        let request = format!(
             "d1:ad2:id20:abcdefghij01234567896:target20:mnopqrstuvwxyz123456e1:q9:find_node{ro}1:t2:aa1:y1:qe"
         );
-        let answers = world.receive(OUTSIDER, asked.as_bytes());
+        let responses = world.receive(OUTSIDER, request.as_bytes());
         // Who says that he answers nobody is not asked anything.
-        assert_eq!(answers.len(), sent, "{answers:?}");
-        let message = Message::decode(&answers[0].1).expect("it is well-formed");
+        assert_eq!(responses.len(), sent, "{responses:?}");
+        let message = Message::decode(&responses[0].1).expect("it is well-formed");
         let Body::Reply(reply) = message.body else {
             panic!("{message:?}");
         };
@@ -104,7 +104,7 @@ fn the_example_of_the_bep_is_answered_with_the_closest_nodes() {
 
 /// Announces `from` as a peer of a torrent at the node.
 fn announce(world: &mut World, from: SocketAddrV4, info_hash: Id) {
-    let ask = |world: &mut World, call| {
+    let send = |world: &mut World, call| {
         let mut datagram = Vec::new();
         Message::query(b"aa", Query::new(Id::MAX, call)).encode(&mut datagram);
         world.receive(from, &datagram).swap_remove(0).1
@@ -115,8 +115,8 @@ fn announce(world: &mut World, from: SocketAddrV4, info_hash: Id) {
         no_seeds: false,
         scrape: false,
     };
-    let answer = ask(world, get);
-    let Body::Reply(reply) = Message::decode(&answer).expect("well-formed").body else {
+    let response = send(world, get);
+    let Body::Reply(reply) = Message::decode(&response).expect("well-formed").body else {
         panic!("no reply");
     };
     let announce = Call::AnnouncePeer {
@@ -125,13 +125,13 @@ fn announce(world: &mut World, from: SocketAddrV4, info_hash: Id) {
         token: reply.token.expect("a token"),
         is_seed: false,
     };
-    ask(world, announce);
+    send(world, announce);
     // So that nobody has asked too much.
     world.now += SECOND;
 }
 
 #[test]
-fn whatever_is_asked_for_an_answer_fits_into_a_datagram() {
+fn whatever_is_requested_the_response_fits_into_a_datagram() {
     let mut world = World::new(Config::default(), 30);
     for n in 0..60 {
         let from = SocketAddrV4::new(Ipv4Addr::new(198, 51, 100, n), 1_000);
@@ -165,14 +165,14 @@ fn whatever_is_asked_for_an_answer_fits_into_a_datagram() {
         world
             .node
             .receive(world.now, OUTSIDER, &datagram, sibling, rng, out);
-        let answers = world.sent();
-        let answer = &answers.first().expect("an answer").1;
+        let responses = world.sent();
+        let response = &responses.first().expect("an answer").1;
         assert!(
-            answer.len() <= REPLY_LIMIT_BYTES,
+            response.len() <= REPLY_LIMIT_BYTES,
             "{call:?}: {}",
-            answer.len()
+            response.len()
         );
-        let Body::Reply(reply) = Message::decode(answer).expect("well-formed").body else {
+        let Body::Reply(reply) = Message::decode(response).expect("well-formed").body else {
             panic!("{call:?} is refused");
         };
         assert!(reply.nodes.is_some() && reply.nodes6.is_some(), "{call:?}");
@@ -198,15 +198,15 @@ fn play(
     stores: impl Fn(u8) -> Option<ErrorCode>,
 ) -> (Vec<(u8, Vec<u8>)>, u32) {
     let mut under_way = world.start(request);
-    let mut asked_to_store = Vec::new();
+    let mut store_requests = Vec::new();
     while let Some((to, datagram)) = under_way.pop() {
         let n = to.ip().octets()[2];
-        let (transaction, asked) = query(&datagram);
+        let (transaction, incoming) = query(&datagram);
         let mut reply = Reply::new(neighbour(n).id);
         let mut rejection = None;
-        match asked.call {
+        match incoming.call {
             Call::AnnouncePeer { .. } | Call::Put(_) => {
-                asked_to_store.push((n, datagram.clone()));
+                store_requests.push((n, datagram.clone()));
                 rejection = stores(n);
             }
             _ => {
@@ -214,12 +214,12 @@ fn play(
                 reply.item.sequence = has(n);
             }
         }
-        let answer = match rejection {
+        let response = match rejection {
             Some(code) => Message::error(transaction, code.into()),
             None => Message::reply(transaction, reply),
         };
         let mut bytes = Vec::new();
-        answer.encode(&mut bytes);
+        response.encode(&mut bytes);
         world.now += SECOND / 100;
         let (rng, out) = (&mut world.rng, &mut world.out);
         world
@@ -227,7 +227,7 @@ fn play(
             .receive(world.now, to, &bytes, Sibling::None, rng, out);
         for event in std::mem::take(&mut world.out.events) {
             if let Event::Finished(finished) = event {
-                return (asked_to_store, finished.stored);
+                return (store_requests, finished.stored);
             }
         }
         under_way.extend(world.sent());
@@ -243,15 +243,15 @@ fn a_torrent_is_announced_to_the_closest_that_take_it_and_with_a_port() {
         port: None,
         is_seed: false,
     };
-    let (asked, stored) = play(&mut world, request, |n| n > 3, |_| None, |_| None);
-    let mut whom: Vec<u8> = asked.iter().map(|(n, _)| *n).collect();
+    let (store_requests, stored) = play(&mut world, request, |n| n > 3, |_| None, |_| None);
+    let mut whom: Vec<u8> = store_requests.iter().map(|(n, _)| *n).collect();
     whom.sort_unstable();
     assert_eq!(
         (&whom[..], stored),
         (&[4, 5, 6, 7, 8, 9, 10, 11][..], 8),
         "the closest that gave a token"
     );
-    for (_, datagram) in &asked {
+    for (_, datagram) in &store_requests {
         let Call::AnnouncePeer { port, .. } = query(datagram).1.call else {
             panic!("it announces");
         };
@@ -279,9 +279,9 @@ fn a_newer_item_reaches_nodes_that_missed_the_one_before() {
     };
     let compared = |has: fn(u8) -> Option<i64>, cas| -> Vec<Option<i64>> {
         let mut world = World::new(Config::default(), 3);
-        let (mut asked, _) = play(&mut world, put(cas), |_| true, has, |_| None);
-        asked.sort_by_key(|(n, _)| *n);
-        let cas = asked
+        let (mut store_requests, _) = play(&mut world, put(cas), |_| true, has, |_| None);
+        store_requests.sort_by_key(|(n, _)| *n);
+        let cas = store_requests
             .iter()
             .map(|(_, datagram)| match query(datagram).1.call {
                 Call::Put(Put { mutable, .. }) => mutable.expect("mutable").cas,
@@ -304,7 +304,7 @@ fn the_own_version_counts_among_those_that_others_have_missed() {
     let key = SecretKey::from_seed(&[7; 32]);
     let value = Raw::parse(b"1:x").expect("a string");
     let sign = |sequence| key.sign(b"", sequence, value).expect("it is small");
-    let ask = |world: &mut World, call| {
+    let send = |world: &mut World, call| {
         let mut datagram = Vec::new();
         Message::query(b"aa", Query::new(Id::MAX, call)).encode(&mut datagram);
         world.receive(OUTSIDER, &datagram).swap_remove(0).1
@@ -314,8 +314,8 @@ fn the_own_version_counts_among_those_that_others_have_missed() {
         sequence: None,
         want: None,
     };
-    let answer = ask(&mut world, get);
-    let Body::Reply(reply) = Message::decode(&answer).expect("well-formed").body else {
+    let response = send(&mut world, get);
+    let Body::Reply(reply) = Message::decode(&response).expect("well-formed").body else {
         panic!("no reply");
     };
     let put = Call::Put(Put {
@@ -329,7 +329,7 @@ fn the_own_version_counts_among_those_that_others_have_missed() {
             cas: None,
         }),
     });
-    ask(&mut world, put);
+    send(&mut world, put);
     assert_eq!(world.node.items().len(), 1);
     let next = Request::Put(PutRequest {
         mutable: Some(SignedPut {
@@ -341,8 +341,8 @@ fn the_own_version_counts_among_those_that_others_have_missed() {
         }),
         value: value.bytes().to_vec(),
     });
-    let (asked, _) = play(&mut world, next, |_| true, |_| Some(3), |_| None);
-    let Call::Put(Put { mutable, .. }) = query(&asked[0].1).1.call else {
+    let (store_requests, _) = play(&mut world, next, |_| true, |_| Some(3), |_| None);
+    let Call::Put(Put { mutable, .. }) = query(&store_requests[0].1).1.call else {
         panic!("it puts");
     };
     assert_eq!(mutable.expect("mutable").cas, Some(3));
@@ -364,9 +364,9 @@ fn a_node_learns_its_address_and_takes_another_id() {
     while let Some((to, datagram)) = under_way.pop() {
         let (transaction, _) = query(&datagram);
         let reply = Reply::new(neighbour(to.ip().octets()[2]).id);
-        let answer = Message::reply(transaction, reply).with_requester(own.into());
+        let response = Message::reply(transaction, reply).with_requester(own.into());
         let mut bytes = Vec::new();
-        answer.encode(&mut bytes);
+        response.encode(&mut bytes);
         let (rng, out) = (&mut world.rng, &mut world.out);
         world
             .node
@@ -388,7 +388,7 @@ fn a_node_learns_its_address_and_takes_another_id() {
 }
 
 #[test]
-fn one_neighbour_is_asked_no_more_than_it_answers() {
+fn one_neighbour_is_queried_no_more_than_it_responds() {
     let pace = Pace {
         per_second: 5,
         burst: 10,

@@ -107,7 +107,7 @@ impl Network {
             let arrives = self.under_way.first().map_or(Nanos::MAX, |first| first.0);
             let living = self.nodes.iter().filter(|(at, _)| !self.dead.contains(at));
             let woken = living.map(|(at, node)| (node.wake_at(), *at)).min();
-            let (wakes, who) = woken.expect("somebody lives");
+            let (wakes, address) = woken.expect("somebody lives");
             let next = arrives.min(wakes);
             if next > until {
                 self.now = until;
@@ -124,7 +124,7 @@ impl Network {
                     });
                 }
             } else {
-                self.with(who, |node, now, rng, out| node.wake(now, rng, out));
+                self.with(address, |node, now, rng, out| node.wake(now, rng, out));
             }
         }
     }
@@ -309,9 +309,9 @@ fn find_under_another_id(seed: u64) {
         let found = network.look_up(at, id);
         let closest = found.closest.first().map(|c| c.id);
         assert_eq!(closest, Some(id), "{at} in network {seed}");
-        let mut asked: Vec<Id> = found.steps.iter().map(|step| step.contact.id).collect();
-        asked.sort_unstable();
-        assert!(asked.is_sorted_by(|a, b| a < b), "nobody is asked twice");
+        let mut queried: Vec<Id> = found.steps.iter().map(|step| step.contact.id).collect();
+        queried.sort_unstable();
+        assert!(queried.is_sorted_by(|a, b| a < b), "nobody is asked twice");
     }
 }
 
@@ -328,21 +328,25 @@ fn one_seed_makes_one_network() {
 
 impl Network {
     /// What a lookup tells, and how it ends.
-    fn ask(&mut self, from: Address, request: Request) -> (Vec<Event<Address>>, Finished<Address>) {
+    fn run_lookup(
+        &mut self,
+        from: Address,
+        request: Request,
+    ) -> (Vec<Event<Address>>, Finished<Address>) {
         let lookup = self.with(from, |node, now, rng, out| {
             node.start(now, request, rng, out)
         });
         let lookup = lookup.expect("one more");
         self.run(self.now + 60 * SECOND);
-        let mut told = Vec::new();
+        let mut events = Vec::new();
         let mut finished = None;
         for (_, event) in std::mem::take(&mut self.events) {
             match event {
                 Event::Finished(end) if end.lookup == lookup => finished = Some(*end),
-                event => told.push(event),
+                event => events.push(event),
             }
         }
-        (told, finished.expect("every lookup ends"))
+        (events, finished.expect("every lookup ends"))
     }
 }
 
@@ -354,7 +358,7 @@ fn what_is_stored_is_found_by_whoever_looks_for_it() {
         value: value.clone(),
         mutable: None,
     });
-    let (_, put) = network.ask(address(5), put);
+    let (_, put) = network.run_lookup(address(5), put);
     assert_eq!(put.stored, 8, "{:?}", put.refusals);
     let get = |target, salt: &[u8], is_mutable| Request::Get {
         target,
@@ -362,16 +366,16 @@ fn what_is_stored_is_found_by_whoever_looks_for_it() {
         is_mutable,
     };
     for n in [0, 31, 77] {
-        let (told, _) = network.ask(address(n), get(put.target, b"", false));
+        let (events, _) = network.run_lookup(address(n), get(put.target, b"", false));
         let [
             Event::Item {
                 value: found,
                 version: None,
                 ..
             },
-        ] = &told[..]
+        ] = &events[..]
         else {
-            panic!("{told:?}");
+            panic!("{events:?}");
         };
         assert_eq!(*found, value);
     }
@@ -393,26 +397,26 @@ fn what_is_stored_is_found_by_whoever_looks_for_it() {
         })
     };
     // By one node, which is never among those that it asks: by several, they would be others each time.
-    let (_, first) = network.ask(address(9), signed("one", 1, None));
-    let (_, second) = network.ask(address(9), signed("two", 2, Some(1)));
+    let (_, first) = network.run_lookup(address(9), signed("one", 1, None));
+    let (_, second) = network.run_lookup(address(9), signed("two", 2, Some(1)));
     assert_eq!(
         (first.stored, second.stored),
         (8, 8),
         "{:?}",
         second.refusals
     );
-    let (_, late) = network.ask(address(9), signed("three", 3, Some(1)));
+    let (_, late) = network.run_lookup(address(9), signed("three", 3, Some(1)));
     assert_eq!((late.stored, late.refusals), (0, vec![(301, 8)]));
-    let (_, low) = network.ask(address(9), signed("zero", 0, None));
+    let (_, low) = network.run_lookup(address(9), signed("zero", 0, None));
     assert_eq!((low.stored, low.refusals), (0, vec![(302, 8)]));
-    let (told, _) = network.ask(address(50), get(first.target, b"salt", true));
+    let (events, _) = network.run_lookup(address(50), get(first.target, b"salt", true));
     let Some(Event::Item {
         value,
         version: Some((2, _)),
         ..
-    }) = told.last()
+    }) = events.last()
     else {
-        panic!("{told:?}");
+        panic!("{events:?}");
     };
     assert_eq!(value, b"3:two");
     // Peers.
@@ -423,7 +427,7 @@ fn what_is_stored_is_found_by_whoever_looks_for_it() {
             port: NonZeroU16::new(1_000 + n),
             is_seed: n == 20,
         };
-        let (_, announced) = network.ask(address(n.into()), announce);
+        let (_, announced) = network.run_lookup(address(n.into()), announce);
         assert_eq!(announced.stored, 8, "{:?}", announced.refusals);
     }
     for (no_seeds, expected) in [(false, 3), (true, 2)] {
@@ -431,20 +435,20 @@ fn what_is_stored_is_found_by_whoever_looks_for_it() {
             info_hash,
             no_seeds,
         };
-        let (told, _) = network.ask(address(60), request);
-        let peers = told.iter().map(|event| match event {
+        let (events, _) = network.run_lookup(address(60), request);
+        let peers = events.iter().map(|event| match event {
             Event::Peers { peers, .. } => peers.len(),
             other => panic!("{other:?}"),
         });
         assert_eq!(peers.sum::<usize>(), expected);
     }
-    let (told, _) = network.ask(address(61), Request::Sample { target: info_hash });
+    let (events, _) = network.run_lookup(address(61), Request::Sample { target: info_hash });
     let is_it = |event: &Event<Address>| matches!(event, Event::Samples { ids, total: 1, .. } if ids[..] == [info_hash]);
-    assert!(told.iter().any(is_it), "{told:?}");
+    assert!(events.iter().any(is_it), "{events:?}");
 }
 
 #[test]
-fn lookups_end_when_more_is_asked_than_may_be_under_way() {
+fn lookups_end_when_more_is_requested_than_may_be_in_flight() {
     let config = Arc::new(Config {
         lookups: 10_000,
         ..Config::default()
@@ -497,14 +501,14 @@ fn whoever_makes_a_table_deep_does_not_make_it_ask_for_all_of_it_at_once() {
     let buckets = node.health(0).buckets;
     assert!(buckets > 150, "{buckets} buckets");
     let mut out = Outbox::new();
-    let (mut most, mut refreshed) = (0, BTreeSet::new());
+    let (mut peak, mut refreshed) = (0, BTreeSet::new());
     while node.wake_at() < 40 * 60 * SECOND {
         out.clear();
         let now = node.wake_at();
         node.wake(now, &mut rng, &mut out);
         node.check();
         assert!(node.wake_at() > now);
-        most = most.max(node.lookups());
+        peak = peak.max(node.lookups());
         for (_, bytes) in out.datagrams() {
             let Ok(Message {
                 body: Body::Query(query),
@@ -520,6 +524,6 @@ fn whoever_makes_a_table_deep_does_not_make_it_ask_for_all_of_it_at_once() {
             }
         }
     }
-    assert!(most <= MAX_REFRESHES + 1, "{most} lookups at a time");
+    assert!(peak <= MAX_REFRESHES + 1, "{peak} lookups at a time");
     assert_eq!(refreshed.len(), buckets, "each has its turn");
 }

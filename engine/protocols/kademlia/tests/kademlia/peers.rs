@@ -81,7 +81,7 @@ impl<A: Endpoint> Node<A> {
     }
 }
 
-fn given(port: u16) -> AnnouncedPort {
+fn explicit_port(port: u16) -> AnnouncedPort {
     AnnouncedPort::Given(NonZeroU16::new(port).expect("it is not 0"))
 }
 
@@ -97,7 +97,7 @@ fn port_of(announced: AnnouncedPort, planted: Option<StoreMutant>) -> u16 {
 
 #[test]
 fn a_peer_is_stored_with_the_port_that_it_says_or_implies() {
-    assert_eq!(port_of(given(4_000), None), 4_000);
+    assert_eq!(port_of(explicit_port(4_000), None), 4_000);
     let fallback = NonZeroU16::new(4_000);
     for fallback in [None, fallback] {
         assert_eq!(port_of(AnnouncedPort::Implied { fallback }, None), 6_881);
@@ -113,12 +113,12 @@ fn a_peer_is_stored_with_the_port_that_it_says_or_implies() {
 }
 
 #[test]
-fn a_peer_that_cannot_be_reached_is_refused() {
+fn a_peer_that_cannot_be_reached_is_rejected() {
     let mut node = Node::new();
-    let refused = Err(ErrorCode::Protocol);
-    assert_eq!(node.announce(0, OWN, v4(1).with_port(0)), refused);
+    let rejected = Err(ErrorCode::Protocol);
+    assert_eq!(node.announce(0, OWN, v4(1).with_port(0)), rejected);
     let multicast = SocketAddrV4::new(Ipv4Addr::new(224, 0, 0, 1), 1);
-    assert_eq!(node.announce(0, OWN, multicast), refused);
+    assert_eq!(node.announce(0, OWN, multicast), rejected);
     assert_eq!(node.store.torrent_count(), 0);
     assert_eq!(node.store.next_expiry(), None);
 }
@@ -128,7 +128,7 @@ fn a_peer_may_change_its_state_and_an_address_has_a_few() {
     let mut node = Node::new();
     let source = v4(1);
     for is_seed in [false, true, false, true] {
-        node.announce_as(0, OWN, source, given(1), is_seed)
+        node.announce_as(0, OWN, source, explicit_port(1), is_seed)
             .expect("it is stored");
         assert_eq!(node.peers(0, OWN), BTreeSet::from([source.with_port(1)]));
         let [seeds, peers] = node.store.scrape(0, OWN).expect("there is a peer");
@@ -136,12 +136,12 @@ fn a_peer_may_change_its_state_and_an_address_has_a_few() {
         assert_eq!(seeds.may_contain(ip), is_seed);
         assert_eq!(peers.may_contain(ip), !is_seed);
     }
-    let most = node.limits.peers_per_network as u16;
+    let limit = node.limits.peers_per_network as u16;
     for port in 2..=100 {
-        node.announce_as(port.into(), OWN, source, given(port), false)
+        node.announce_as(port.into(), OWN, source, explicit_port(port), false)
             .expect("it is stored");
     }
-    let last = (101 - most..=100).map(|port| source.with_port(port));
+    let last = (101 - limit..=100).map(|port| source.with_port(port));
     assert_eq!(node.peers(100, OWN), last.collect());
 }
 
@@ -212,7 +212,7 @@ fn a_choice_of_peers_is_bounded_random_and_of_the_seed() {
 fn seeds_are_left_out_for_those_who_seed() {
     let mut node = Node::new();
     for n in 0..20 {
-        node.announce_as(0, OWN, v4(n), given(1), n % 4 != 0)
+        node.announce_as(0, OWN, v4(n), explicit_port(1), n % 4 != 0)
             .expect("it is stored");
     }
     let mut out = Vec::new();
@@ -227,7 +227,7 @@ fn a_scrape_has_every_seed_and_every_peer_in_its_filter() {
     let mut node = Node::new();
     assert_eq!(node.store.scrape(0, OWN), None);
     for n in 0..200 {
-        node.announce_as(0, OWN, v4(n), given(1), n < 150)
+        node.announce_as(0, OWN, v4(n), explicit_port(1), n < 150)
             .expect("it is stored");
     }
     let [seeds, peers] = node.store.scrape(0, OWN).expect("there are peers");
@@ -302,7 +302,7 @@ fn a_network_of_ipv6_has_few_peers_of_a_torrent() {
 }
 
 #[test]
-fn in_a_full_store_the_farthest_torrent_of_who_has_most_makes_way() {
+fn a_full_store_evicts_the_farthest_torrent_of_the_largest_source() {
     let mut node = Node::new();
     node.limits.torrents = 10;
     // One source has eight, of which some are closer than the single ones of two others.
@@ -349,7 +349,7 @@ fn what_has_expired_makes_way_first() {
 }
 
 #[test]
-fn a_store_without_room_refuses() {
+fn a_store_without_room_rejects() {
     for (torrents, peers_per_torrent) in [(0, 5), (5, 0), (0, 0)] {
         let mut node = Node::new();
         node.limits.torrents = torrents;

@@ -153,14 +153,14 @@ fn a_mutable_item_is_stored_under_the_hash_of_key_and_salt() {
 }
 
 #[test]
-fn a_higher_sequence_number_replaces_and_a_lower_one_is_refused() {
+fn a_higher_sequence_number_replaces_and_a_lower_one_is_rejected() {
     holds_unless(StoreMutant::LastPutWins, |planted| {
         let mut node = Node::with(planted);
         let [old, new] = [4, 5].map(|sequence| Signed::new(1, b"", sequence, b"1:a"));
         assert!(node.put(0, &old).is_ok());
         assert!(node.put(0, &new).is_ok());
-        let refused = node.put(0, &old) == Err(ErrorCode::SequenceTooLow);
-        refused && node.stored(0, new.target()) == Some((Some(5), b"1:a".to_vec()))
+        let rejected = node.put(0, &old) == Err(ErrorCode::SequenceTooLow);
+        rejected && node.stored(0, new.target()) == Some((Some(5), b"1:a".to_vec()))
     });
 }
 
@@ -248,21 +248,21 @@ fn a_signature_must_be_right() {
                 ..good.clone()
             },
         ];
-        let refused = Err(ErrorCode::InvalidSignature);
+        let rejected = Err(ErrorCode::InvalidSignature);
         let on_nothing = changed.iter().all(|put| {
             let mut node = Node::with(planted);
-            node.put(0, put) == refused && node.store.is_empty()
+            node.put(0, put) == rejected && node.store.is_empty()
         });
         let mut node = Node::with(planted);
         assert!(node.put(0, &good).is_ok());
         let on_something = changed.iter().all(|put| {
             let mut node = node.clone();
             // Another value under the same number is refused before.
-            let refused = match put.value == good.value || put.key != good.key {
-                true => refused,
+            let rejected = match put.value == good.value || put.key != good.key {
+                true => rejected,
                 false => Err(ErrorCode::SequenceTooLow),
             };
-            node.put(0, put) == refused && node.store.len() == 1
+            node.put(0, put) == rejected && node.store.len() == 1
         });
         on_nothing && on_something
     });
@@ -274,10 +274,10 @@ fn a_wrong_signature_does_not_keep_an_item_alive() {
     let lifetime = node.limits.lifetime;
     let good = Signed::new(1, b"", 4, b"1:a");
     assert!(node.put(0, &good).is_ok());
-    let mut wrong = good.clone();
-    wrong.signature[3] ^= 1;
+    let mut forged = good.clone();
+    forged.signature[3] ^= 1;
     assert_eq!(
-        node.put(lifetime - 1, &wrong),
+        node.put(lifetime - 1, &forged),
         Err(ErrorCode::InvalidSignature)
     );
     assert_eq!(node.stored(lifetime, good.target()), None);
@@ -302,35 +302,35 @@ fn limits_and_form_are_checked_before_anything_is_stored() {
     );
 
     let mut node = Node::default();
-    let refused = |error: ErrorCode| Err::<Id, _>(error);
+    let rejected = |error: ErrorCode| Err::<Id, _>(error);
     let put = Signed {
         value: too_long.clone(),
         ..good.clone()
     };
-    assert_eq!(node.put(0, &put), refused(ErrorCode::ValueTooBig));
+    assert_eq!(node.put(0, &put), rejected(ErrorCode::ValueTooBig));
     let put = immutable(&too_long);
     assert_eq!(
         node.put_from(0, &put, ip(1)),
-        refused(ErrorCode::ValueTooBig)
+        rejected(ErrorCode::ValueTooBig)
     );
     let put = Signed {
         salt: vec![b's'; SALT_LIMIT_BYTES + 1],
         ..good.clone()
     };
-    assert_eq!(node.put(0, &put), refused(ErrorCode::SaltTooBig));
+    assert_eq!(node.put(0, &put), rejected(ErrorCode::SaltTooBig));
     let put = Signed {
         sequence: -1,
         ..good.clone()
     };
-    assert_eq!(node.put(0, &put), refused(ErrorCode::Protocol));
+    assert_eq!(node.put(0, &put), rejected(ErrorCode::Protocol));
     for unsorted in [&b"d1:b0:1:a0:e"[..], b"d1:a0:1:a0:e"] {
         let put = Signed {
             value: unsorted.to_vec(),
             ..good.clone()
         };
-        assert_eq!(node.put(0, &put), refused(ErrorCode::Protocol));
+        assert_eq!(node.put(0, &put), rejected(ErrorCode::Protocol));
         let put = immutable(unsorted);
-        assert_eq!(node.put_from(0, &put, ip(1)), refused(ErrorCode::Protocol));
+        assert_eq!(node.put_from(0, &put, ip(1)), rejected(ErrorCode::Protocol));
     }
     assert!(node.store.is_empty());
     assert_eq!(node.store.next_expiry(), None);
@@ -387,13 +387,13 @@ fn who_knows_the_sequence_number_gets_nothing_but_it() {
         assert_eq!(get(Some(known)), number);
     }
     for known in [None, Some(3), Some(0), Some(-1), Some(i64::MIN)] {
-        let whole = Item {
+        let complete = Item {
             value: Some(raw(b"1:a")),
             key: Some(&put.key),
             sequence: Some(4),
             signature: Some(&put.signature),
         };
-        assert_eq!(get(known), whole);
+        assert_eq!(get(known), complete);
     }
     // An immutable item has none to be known.
     let target = node
@@ -419,7 +419,7 @@ fn value_at(first: u8, mut n: u32) -> Vec<u8> {
 }
 
 #[test]
-fn in_a_full_store_the_farthest_item_of_who_has_most_makes_way() {
+fn a_full_store_evicts_the_farthest_item_of_the_largest_source() {
     let mut node = Node::default();
     node.limits.items = 6;
     let greedy: Vec<Vec<u8>> = (1..=4).map(|first| value_at(first, 0)).collect();
@@ -443,11 +443,11 @@ fn in_a_full_store_the_farthest_item_of_who_has_most_makes_way() {
     // What is stored can be put again, and changed, without room.
     assert!(node.put_from(0, &immutable(&next), ip(1)).is_ok());
     // A wrong signature makes nobody go.
-    let mut wrong = Signed::new(1, b"", 1, b"1:a");
-    wrong.signature[0] ^= 1;
+    let mut forged = Signed::new(1, b"", 1, b"1:a");
+    forged.signature[0] ^= 1;
     let before = node.store.len();
-    let refused = Err(ErrorCode::InvalidSignature);
-    assert_eq!(node.put_from(0, &wrong.put(), ip(30)), refused);
+    let rejected = Err(ErrorCode::InvalidSignature);
+    assert_eq!(node.put_from(0, &forged.put(), ip(30)), rejected);
     assert_eq!(node.store.len(), before);
     assert!(greedy[..3].iter().all(|value| has(&node, value)));
     // What has expired makes way first.
@@ -457,7 +457,7 @@ fn in_a_full_store_the_farthest_item_of_who_has_most_makes_way() {
 }
 
 #[test]
-fn a_store_without_room_refuses() {
+fn a_store_without_room_rejects() {
     let mut node = Node::default();
     node.limits.items = 0;
     let full = Err(ErrorCode::Server);

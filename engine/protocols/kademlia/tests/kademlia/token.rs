@@ -62,15 +62,15 @@ fn a_token_is_good_for_five_to_ten_minutes() {
 }
 
 #[test]
-fn a_token_is_bound_to_what_was_asked_for_and_to_the_secret() {
-    let given = tokens(1);
-    let token = given.issue(NOW, ip(1), ID);
-    assert!(!given.check(NOW, ip(1), Id::ZERO, &token, None));
+fn a_token_is_bound_to_the_target_and_to_the_secret() {
+    let issuer = tokens(1);
+    let token = issuer.issue(NOW, ip(1), ID);
+    assert!(!issuer.check(NOW, ip(1), Id::ZERO, &token, None));
     assert!(!tokens(2).check(NOW, ip(1), ID, &token, None));
     assert_eq!(tokens(1).issue(NOW, ip(1), ID), token);
     // Not yet given.
-    let later = given.issue(NOW + TOKEN_PERIOD, ip(1), ID);
-    assert!(!given.check(NOW, ip(1), ID, &later, None));
+    let later = issuer.issue(NOW + TOKEN_PERIOD, ip(1), ID);
+    assert!(!issuer.check(NOW, ip(1), ID, &later, None));
 }
 
 #[test]
@@ -78,14 +78,14 @@ fn every_byte_of_a_token_counts() {
     let tokens = tokens(3);
     let token = tokens.issue(NOW, ip(1), ID);
     for bit in 0..8 * TOKEN_LEN {
-        let mut wrong = token;
-        wrong[bit / 8] ^= 1 << (bit % 8);
-        assert!(!tokens.check(NOW, ip(1), ID, &wrong, None), "bit {bit}");
+        let mut invalid = token;
+        invalid[bit / 8] ^= 1 << (bit % 8);
+        assert!(!tokens.check(NOW, ip(1), ID, &invalid, None), "bit {bit}");
     }
     let mut longer = token.to_vec();
     longer.push(0);
-    for wrong in [&b""[..], &token[..7], &longer] {
-        assert!(!tokens.check(NOW, ip(1), ID, wrong, None));
+    for invalid in [&b""[..], &token[..7], &longer] {
+        assert!(!tokens.check(NOW, ip(1), ID, invalid, None));
     }
 }
 

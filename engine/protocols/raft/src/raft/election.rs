@@ -77,10 +77,10 @@ impl Raft {
     pub(super) fn enter_term_of_candidate(&mut self, now: Nanos, message: &Message) {
         let is_behind = matches!(message.body, Body::Vote { last_index, last_term, .. }
             if !self.log.is_up_to_date(last_index, last_term));
-        let kept = (is_behind && self.role != Role::Leader)
+        let saved_timer = (is_behind && self.role != Role::Leader)
             .then_some((self.contact, self.randomized_timeout));
         self.become_follower(now, message.term, None);
-        if let Some(clock) = kept {
+        if let Some(clock) = saved_timer {
             (self.contact, self.randomized_timeout) = clock;
         }
     }

@@ -104,7 +104,7 @@ impl Raft {
 
     /// Returns whether this replica is the only voter and `other` is not a member. `other` may belong to this replica's
     /// former group, which must not regain control of it.
-    pub(super) fn is_alone_without(&self, other: NodeId) -> bool {
+    pub(super) fn is_sole_voter_without(&self, other: NodeId) -> bool {
         let group = &self.configuration;
         let is_bootstrapped = self.joining.is_none();
         is_bootstrapped && group.is_alone(self.config.id) && !group.learners.contains(&other)

@@ -76,8 +76,10 @@ impl Raft {
     /// configured. If `has_begun` is true, the replica never bootstraps the group, even if it was the only initial
     /// member.
     pub fn ask_others_first(&mut self, now: Nanos, others: Vec<NodeId>, has_begun: bool) {
-        let is_alone = self.configuration.is_alone(self.config.id) && !has_begun;
-        if self.log.last_index() == 0 && !is_alone && !planted!(self.config.mutant, EmptyDiskVotes)
+        let is_sole_voter = self.configuration.is_alone(self.config.id) && !has_begun;
+        if self.log.last_index() == 0
+            && !is_sole_voter
+            && !planted!(self.config.mutant, EmptyDiskVotes)
         {
             self.joining = Some(Joining {
                 next_query: now,

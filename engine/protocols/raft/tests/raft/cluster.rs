@@ -353,8 +353,8 @@ fn an_append_is_acknowledged_as_far_as_it_goes() {
             },
         });
         world.act(1);
-        let answer = world.network.iter().find(|message| message.to == 2);
-        let body = answer.map(|message| message.body.clone());
+        let response = world.network.iter().find(|message| message.to == 2);
+        let body = response.map(|message| message.body.clone());
         assert_eq!(
             body,
             Some(Body::Appended { matched: expected }),
@@ -365,7 +365,7 @@ fn an_append_is_acknowledged_as_far_as_it_goes() {
 
 /// The others' folders were set back to older copies, and terms have begun again.
 #[test]
-fn a_committed_entry_that_the_leader_does_not_have_is_told_and_not_acknowledged() {
+fn a_committed_entry_that_the_leader_does_not_have_is_reported_and_not_acknowledged() {
     for (prev_term, term, payload) in [(2, 2, "x"), (1, 2, "x"), (1, 1, "other")] {
         let mut world = World::new(3, |_| {});
         world.elect(1);
@@ -390,8 +390,8 @@ fn a_committed_entry_that_the_leader_does_not_have_is_told_and_not_acknowledged(
         });
         world.act(3);
         let index = if prev_term == 1 { 2 } else { 1 };
-        let told = Event::Contradiction { index };
-        assert!(world.node(3).has(&told), "{term} {payload}");
+        let expected = Event::Contradiction { index };
+        assert!(world.node(3).has(&expected), "{term} {payload}");
         assert!(!world.network.iter().any(|message| message.to == 2));
     }
 }
@@ -409,13 +409,13 @@ fn a_follower_behind_the_next_compaction_gets_the_next_snapshot() {
     world.tick(1);
     world.run_until(&[1, 2, 3], |world| world.raft(3).commit() == 2);
     world.act(3);
-    let answer = world.take(1);
+    let response = world.take(1);
     for payload in ["b", "c"] {
         world.propose(1, payload);
         world.stabilize_with(&[1, 2], |_, _, _| {});
     }
     world.compact(1, 4);
-    for message in answer {
+    for message in response {
         world.hand_over(message);
     }
     live(&mut world, 2);
@@ -474,8 +474,8 @@ fn a_vote_that_is_not_durable_is_not_given() {
         world.act(1);
         world.deliver(2);
         world.act(2);
-        let given = world.network.iter().filter(|message| message.from == 2);
-        assert_eq!(given.count(), votes, "{mutant:?}");
+        let sent = world.network.iter().filter(|message| message.from == 2);
+        assert_eq!(sent.count(), votes, "{mutant:?}");
         // Node 2 dies before its disk has it, and knows nothing of it.
         world.restart(2);
         assert_eq!(world.raft(2).vote(), None);
@@ -528,8 +528,8 @@ fn leadership_is_handed_to_who_has_everything() {
     world.stabilize();
     world.heal();
     world.call(1, |raft, now| raft.transfer_leader(now, 3));
-    let refused = world.call(1, |raft, now| raft.propose(now, vec![Bytes::new()]));
-    assert_eq!(refused, Err(ProposeError::Transferring));
+    let rejected = world.call(1, |raft, now| raft.propose(now, vec![Bytes::new()]));
+    assert_eq!(rejected, Err(ProposeError::Transferring));
     live(&mut world, 1);
     assert_eq!(world.raft(3).role(), Role::Leader);
     assert_eq!(world.raft(3).commit(), 3);
@@ -560,7 +560,7 @@ fn a_hand_over_to_nowhere_is_given_up() {
 }
 
 #[test]
-fn the_best_successor_has_most_of_the_log() {
+fn the_best_successor_has_the_longest_log() {
     let mut world = World::new(3, |_| {});
     world.elect(1);
     world.isolate(&[2]);
@@ -621,7 +621,7 @@ fn hand_overs_to_nowhere_do_not_keep_a_leader_in_office() {
 }
 
 #[test]
-fn a_proposal_that_the_leader_refuses_is_told_and_never_taken() {
+fn a_proposal_that_the_leader_rejects_is_reported_and_never_accepted() {
     let mut world = World::new(3, |config| config.max_uncommitted_bytes = 4);
     world.elect(1);
     world.isolate(&[1]);
@@ -638,7 +638,7 @@ fn a_proposal_that_the_leader_refuses_is_told_and_never_taken() {
     }
     world.act(1);
     world.deliver(3);
-    assert_eq!(world.node(3).refused.proposals, [number]);
+    assert_eq!(world.node(3).rejections.proposals, [number]);
     live(&mut world, 1);
     // There is room now, and the network repeats itself.
     for message in proposals {
@@ -760,7 +760,7 @@ fn a_term_known_from_the_log_alone_has_no_vote_yet() {
 }
 
 #[test]
-fn a_log_is_needed_by_who_is_heard_and_lacks_it() {
+fn a_log_is_needed_by_a_responsive_follower_that_lacks_it() {
     let mut world = World::new(3, |_| {});
     world.elect(1);
     live(&mut world, 1);

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 pub struct Facts {
     pub sent: Vec<String>,
     /// Received or lost: taken off the network.
-    pub taken: Vec<String>,
+    pub dequeued: Vec<String>,
     pub written: BTreeMap<NodeId, Vec<String>>,
     pub applied: BTreeMap<NodeId, Vec<String>>,
 }
@@ -36,7 +36,7 @@ pub struct States {
 impl Facts {
     pub fn sort(&mut self) {
         self.sent.sort();
-        self.taken.sort();
+        self.dequeued.sort();
     }
 }
 
@@ -64,14 +64,14 @@ pub fn expected(command: &Command) -> (Facts, States) {
     let lines = lines.map(|line| line.replace("EntryConfChangeV2", "EntryConfChange"));
     let lines: Vec<String> = lines.collect();
     for line in &lines {
-        let this = || node.unwrap_or_else(|| panic!("{}: whose is {line}?", command.place));
+        let this = || node.unwrap_or_else(|| panic!("{}: whose is {line}?", command.location));
         if let Some(log) = line.strip_prefix("INFO ").or(line.strip_prefix("WARN ")) {
             note_log(&mut states, log);
         } else if line.starts_with("DEBUG ") || line.starts_with("Ready MustSync=") {
         } else if let Some(header) = line.strip_prefix("> ") {
-            let (id, what) = header.split_once(' ').expect("a node and what it does");
+            let (id, action) = header.split_once(' ').expect("a node and what it does");
             node = Some(id.parse().expect("a node"));
-            section = match what {
+            section = match action {
                 "receiving messages" => Section::Taken,
                 _ => Section::None,
             };
@@ -85,16 +85,16 @@ pub fn expected(command: &Command) -> (Facts, States) {
         } else if line.starts_with("Snapshot: ") {
             // Belongs to the message above.
         } else if let Some(dropped) = line.strip_prefix("dropped: ") {
-            facts.taken.push(dropped.to_owned());
+            facts.dequeued.push(dropped.to_owned());
         } else if let Some(next) = heading(line) {
             section = next;
         } else if line.contains("AppendThread") || section == Section::Storage {
             // Between the core and its own storage.
         } else if is_message(line) {
             match section {
-                Section::Taken => facts.taken.push(line.clone()),
+                Section::Taken => facts.dequeued.push(line.clone()),
                 Section::Sent => facts.sent.push(line.clone()),
-                _ => panic!("{}: a message where none is: {line}", command.place),
+                _ => panic!("{}: a message where none is: {line}", command.location),
             }
         } else if line.starts_with("raft: cannot step as peer not found") {
             // Of the message above: its sender does not belong to the group any more.
@@ -102,11 +102,11 @@ pub fn expected(command: &Command) -> (Facts, States) {
             let list = match section {
                 Section::Written => &mut facts.written,
                 Section::Applied => &mut facts.applied,
-                _ => panic!("{}: an entry where none is: {line}", command.place),
+                _ => panic!("{}: an entry where none is: {line}", command.location),
             };
             list.entry(this()).or_default().push(line.clone());
         } else {
-            panic!("{}: unknown line: {line}", command.place);
+            panic!("{}: unknown line: {line}", command.location);
         }
     }
     let to_itself = |line: &String| {
@@ -114,7 +114,7 @@ pub fn expected(command: &Command) -> (Facts, States) {
         rest.split(' ').next() == Some(from)
     };
     facts.sent.retain(|line| !to_itself(line));
-    facts.taken.retain(|line| !to_itself(line));
+    facts.dequeued.retain(|line| !to_itself(line));
     (facts, states)
 }
 
@@ -174,22 +174,22 @@ pub struct Spelling {
 }
 
 impl Spelling {
-    fn place(&self, term: Term, index: u64) -> String {
+    fn position(&self, term: Term, index: u64) -> String {
         let is_base = index == self.base && term == 0;
         format!("{}/{index}", if is_base { 1 } else { term })
     }
 
     pub fn entry(&self, entry: &Entry) -> String {
-        let place = self.place(entry.term, entry.index);
+        let position = self.position(entry.term, entry.index);
         if let Some(change) = GroupChange::of(entry) {
             let changes = change.changes.iter().map(|change| match change {
                 Change::Voter(id) => format!(" v{id}"),
                 Change::Learner(id) => format!(" l{id}"),
                 Change::Remove(id) => format!(" r{id}"),
             });
-            return format!("{place} EntryConfChange{}", changes.collect::<String>());
+            return format!("{position} EntryConfChange{}", changes.collect::<String>());
         }
-        format!("{place} EntryNormal \"{}\"", text(&entry.payload))
+        format!("{position} EntryNormal \"{}\"", text(&entry.payload))
     }
 
     pub fn message(&self, message: &Message) -> String {
@@ -210,7 +210,7 @@ impl Spelling {
                 ..
             } => {
                 let kind = if *pre { "MsgPreVote" } else { "MsgVote" };
-                head(kind, self.place(*last_term, *last_index))
+                head(kind, self.position(*last_term, *last_index))
             }
             Body::VoteReply { pre, granted } => {
                 let kind = if *pre {
@@ -218,8 +218,8 @@ impl Spelling {
                 } else {
                     "MsgVoteResp"
                 };
-                let refused = if *granted { "" } else { " Rejected (Hint: 0)" };
-                head(kind, none()) + refused
+                let rejection = if *granted { "" } else { " Rejected (Hint: 0)" };
+                head(kind, none()) + rejection
             }
             Body::Append {
                 prev_index,
@@ -227,7 +227,7 @@ impl Spelling {
                 commit: index,
                 entries,
             } => {
-                let mut line = head("MsgApp", self.place(*prev_term, *prev_index));
+                let mut line = head("MsgApp", self.position(*prev_term, *prev_index));
                 line += &commit(*index);
                 if !entries.is_empty() {
                     let entries: Vec<String> = entries.iter().map(|e| self.entry(e)).collect();

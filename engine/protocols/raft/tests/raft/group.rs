@@ -4,7 +4,7 @@ use crate::{
     cluster::live,
     facts::configuration,
     interaction::change,
-    script::folder,
+    script::directory,
     world::{DurableState, TICK, World, config, voters},
 };
 use bytes::Bytes;
@@ -15,7 +15,7 @@ use holdfast_raft::{
 use std::collections::BTreeMap;
 
 /// What the scripts call an error.
-fn told(error: ChangeError, is_simple: bool) -> &'static str {
+fn error_text(error: ChangeError, is_simple: bool) -> &'static str {
     match error {
         ChangeError::NoVoters if is_simple => "removed all voters",
         ChangeError::NoVoters => "can't make a zero-voter config joint",
@@ -30,7 +30,7 @@ fn told(error: ChangeError, is_simple: bool) -> &'static str {
 #[test]
 fn configurations_change_as_the_scripts_say() {
     let mut compared = 0;
-    for (_, commands) in folder("confchange") {
+    for (_, commands) in directory("confchange") {
         let mut group = Configuration::default();
         // Where the log ended when a node came into the group: there its leader begins to probe.
         let mut since: BTreeMap<NodeId, usize> = BTreeMap::new();
@@ -44,10 +44,10 @@ fn configurations_change_as_the_scripts_say() {
                     group.enter_joint(command.value("autoleave") == Some("true"), &changes)
                 }
                 "leave-joint" => group.leave_joint(),
-                other => panic!("{}: no such command: {other}", command.place),
+                other => panic!("{}: no such command: {other}", command.location),
             };
             let found = match new {
-                Err(error) => vec![told(error, is_simple).to_owned()],
+                Err(error) => vec![error_text(error, is_simple).to_owned()],
                 Ok(new) => {
                     group = new;
                     let members = group.members();
@@ -61,7 +61,7 @@ fn configurations_change_as_the_scripts_say() {
                     lines
                 }
             };
-            assert_eq!(found, command.expected, "{}", command.place);
+            assert_eq!(found, command.expected, "{}", command.location);
             compared += 1;
         }
     }
@@ -215,7 +215,7 @@ fn changes_come_one_after_the_other() {
 }
 
 /// In between, the majority of before must agree too.
-fn commits_with_new_voters_alone(mutant: Option<Mutant>) -> bool {
+fn commits_with_only_new_voters(mutant: Option<Mutant>) -> bool {
     let mut world = World::new(3, |config| config.mutant = mutant);
     world.has_snapshots = true;
     world.elect(1);
@@ -243,8 +243,8 @@ fn commits_with_new_voters_alone(mutant: Option<Mutant>) -> bool {
 
 #[test]
 fn both_majorities_decide_while_a_change_is_half_done() {
-    assert!(!commits_with_new_voters_alone(None));
-    assert!(commits_with_new_voters_alone(Some(
+    assert!(!commits_with_only_new_voters(None));
+    assert!(commits_with_only_new_voters(Some(
         Mutant::OldMajorityIgnored
     )));
 }

@@ -6,7 +6,7 @@ use crate::{
         Facts, Spelling, became, configuration, expected, hard_state, raft_state, soft_state,
         status,
     },
-    script::{Command, folder},
+    script::{Command, directory},
     world::{Done, DurableState, ELECTION_TICKS, World, config},
 };
 use bytes::Bytes;
@@ -44,12 +44,12 @@ impl Runner {
     }
 
     fn execute(&mut self, command: &Command) {
-        let one = || node(&command.words[0]);
+        let target = || node(&command.words[0]);
         match &command.name[..] {
             "log-level" => self.is_silent = command.words == ["none"],
             "add-nodes" => self.add_nodes(command),
             "campaign" => {
-                self.world.campaign(one());
+                self.world.campaign(target());
                 self.compare(command, Facts::default());
             }
             "propose-conf-change" => self.change(command),
@@ -59,7 +59,7 @@ impl Runner {
                 self.world
                     .call(value("from"), |raft, now| raft.transfer_leader(now, to));
             }
-            "propose" => self.world.propose(one(), &command.words[1]),
+            "propose" => self.world.propose(target(), &command.words[1]),
             "stabilize" => self.stabilize(command),
             "process-ready" => {
                 let mut facts = Facts::default();
@@ -88,27 +88,28 @@ impl Runner {
                     false => 1,
                 };
                 for _ in 0..ticks {
-                    self.world.tick(one());
+                    self.world.tick(target());
                 }
                 self.compare(command, Facts::default());
             }
             "forget-leader" => {
-                self.world.call(one(), |raft, now| raft.forget_leader(now));
+                self.world
+                    .call(target(), |raft, now| raft.forget_leader(now));
             }
             "compact" => {
                 let index = command.words[1].parse().expect("an index");
-                self.world.compact(one(), index);
-                self.compare_log(command, one());
+                self.world.compact(target(), index);
+                self.compare_log(command, target());
             }
             "set-randomized-election-timeout" => self.set_timeout(command),
-            "raft-log" => self.compare_log(command, one()),
+            "raft-log" => self.compare_log(command, target()),
             "raft-state" => {
                 let rafts = self.world.nodes.values().map(|node| &node.raft);
                 let found = rafts.map(raft_state).collect();
                 self.compare_lines(command, found);
             }
             "status" => {
-                let raft = self.world.raft(one());
+                let raft = self.world.raft(target());
                 let found = raft.progress().iter();
                 let found = found.map(|p| without_own_next(&status(p), raft.id()));
                 let found = found.collect();
@@ -118,7 +119,7 @@ impl Runner {
                 }
                 self.compare_lines(&command, found);
             }
-            other => panic!("{}: no such command: {other}", command.place),
+            other => panic!("{}: no such command: {other}", command.location),
         }
     }
 
@@ -145,7 +146,7 @@ impl Runner {
                     "prevote" => config.pre_vote = values == &["true"],
                     "checkquorum" => config.check_quorum = values == &["true"],
                     "inflight" => config.max_inflight_messages = values[0].parse().unwrap(),
-                    other => panic!("{}: no such option: {other}", command.place),
+                    other => panic!("{}: no such option: {other}", command.location),
                 }
             }
             let snapshot = SnapshotMeta {
@@ -168,12 +169,12 @@ impl Runner {
         let transition = match command.value("transition") {
             Some("explicit") => Transition::Explicit,
             None | Some("auto") => Transition::Auto,
-            Some(other) => panic!("{}: no such transition: {other}", command.place),
+            Some(other) => panic!("{}: no such transition: {other}", command.location),
         };
         let result = self.world.call(node(&command.words[0]), |raft, now| {
             raft.change_group(now, &changes, transition, Bytes::new())
         });
-        assert!(result.is_ok(), "{}: {result:?}", command.place);
+        assert!(result.is_ok(), "{}: {result:?}", command.location);
     }
 
     fn stabilize(&mut self, command: &Command) {
@@ -225,7 +226,7 @@ impl Runner {
             lines.collect()
         };
         facts.sent.extend(spell(&done.sent));
-        facts.taken.extend(spell(received));
+        facts.dequeued.extend(spell(received));
         for (list, entries) in [
             (&mut facts.written, &done.written),
             (&mut facts.applied, &done.applied),
@@ -239,12 +240,12 @@ impl Runner {
 
     // ---- Comparing ----
 
-    fn differs(&mut self, command: &Command, what: &str, expected: &str, found: &str) {
+    fn differs(&mut self, command: &Command, label: &str, expected: &str, found: &str) {
         self.compared += 1;
         if expected != found {
-            let Command { place, name, .. } = command;
+            let Command { location, name, .. } = command;
             let line =
-                format!("{place} {name}, {what}:\n  expected {expected}\n  found    {found}");
+                format!("{location} {name}, {label}:\n  expected {expected}\n  found    {found}");
             self.differences.push(line);
         }
     }
@@ -261,8 +262,8 @@ impl Runner {
         self.differs(
             command,
             "taken",
-            &show(&expected.taken),
-            &show(&found.taken),
+            &show(&expected.dequeued),
+            &show(&found.dequeued),
         );
         let show = |lists| format!("{lists:#?}");
         self.differs(
@@ -307,7 +308,7 @@ impl Runner {
 
     fn compare_lines(&mut self, command: &Command, found: Vec<String>) {
         if self.is_silent {
-            return assert_eq!(command.expected, ["ok"], "{}", command.place);
+            return assert_eq!(command.expected, ["ok"], "{}", command.location);
         }
         let (expected, found) = (command.expected.join("\n"), found.join("\n"));
         self.differs(command, "lines", &expected, &found);
@@ -350,7 +351,7 @@ fn nodes(words: &[String]) -> Vec<NodeId> {
 #[test]
 fn groups_do_what_the_scripts_say() {
     let (mut run, mut compared, mut differences) = (Vec::new(), 0, Vec::new());
-    let scripts = folder("interaction");
+    let scripts = directory("interaction");
     if scripts.is_empty() {
         return;
     }
@@ -372,7 +373,7 @@ fn groups_do_what_the_scripts_say() {
 fn planted_bugs_differ_from_the_scripts() {
     let name = "async_storage_writes_append_aba_race";
     for mutant in [Mutant::VoteBeforeSync, Mutant::AcknowledgeBeforeSync] {
-        let mut scripts = folder("interaction").into_iter();
+        let mut scripts = directory("interaction").into_iter();
         let Some((_, commands)) = scripts.find(|(n, _)| n == name) else {
             return;
         };

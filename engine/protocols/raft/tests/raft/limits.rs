@@ -131,14 +131,14 @@ fn one_append_has_a_size_and_one_entry_always_fits() {
 }
 
 #[test]
-fn too_much_that_is_uncommitted_is_refused() {
+fn too_much_that_is_uncommitted_is_rejected() {
     let mut world = World::new(3, |config| config.max_uncommitted_bytes = 10);
     world.elect(1);
     world.isolate(&[1]);
     world.propose(1, "larger than the limit, and alone");
     let more = vec![Bytes::from_static(b"x")];
-    let refused = world.call(1, |raft, now| raft.propose(now, more.clone()));
-    assert_eq!(refused, Err(ProposeError::TooMuchUncommitted));
+    let rejected = world.call(1, |raft, now| raft.propose(now, more.clone()));
+    assert_eq!(rejected, Err(ProposeError::TooMuchUncommitted));
     world.heal();
     live(&mut world, 2);
     let accepted = world.call(1, |raft, now| raft.propose(now, more));

@@ -1,6 +1,6 @@
 //! The arithmetic of majorities against etcd's `quorum` scripts.
 
-use crate::script::{Command, folder};
+use crate::script::{Command, directory};
 use holdfast_raft::{
     NodeId,
     quorum::{VoteResult, committed, joint_committed, joint_vote_result, vote_result},
@@ -52,20 +52,20 @@ fn check_committed(command: &Command) {
         true => u64::MAX,
         false => last.parse().expect("an index"),
     };
-    let place = &command.place;
+    let location = &command.location;
     match &config.others {
         None => {
-            assert_eq!(committed(&config.voters, acked), expected, "{place}");
+            assert_eq!(committed(&config.voters, acked), expected, "{location}");
             // Joint with itself, and with nobody, it is the same quorum.
             for others in [&config.voters[..], &[]] {
                 let halves = [&config.voters[..], others];
-                assert_eq!(joint_committed(halves, acked), expected, "{place}");
+                assert_eq!(joint_committed(halves, acked), expected, "{location}");
             }
         }
         Some(others) => {
             for halves in [[&config.voters, others], [others, &config.voters]] {
                 let halves = halves.map(|half| &half[..]);
-                assert_eq!(joint_committed(halves, acked), expected, "{place}");
+                assert_eq!(joint_committed(halves, acked), expected, "{location}");
             }
         }
     }
@@ -77,28 +77,28 @@ fn check_vote(command: &Command) {
     let votes = config.assign(values, |value| match value {
         "y" => true,
         "n" => false,
-        _ => panic!("{}: {value} is no vote", command.place),
+        _ => panic!("{}: {value} is no vote", command.location),
     });
     let vote = |id| votes.get(&id).copied();
     let expected = match &command.expected[..] {
         [line] if line == "VoteWon" => VoteResult::Won,
         [line] if line == "VoteLost" => VoteResult::Lost,
         [line] if line == "VotePending" => VoteResult::Pending,
-        other => panic!("{}: {other:?}", command.place),
+        other => panic!("{}: {other:?}", command.location),
     };
-    let place = &command.place;
+    let location = &command.location;
     match &config.others {
         None => {
-            assert_eq!(vote_result(&config.voters, vote), expected, "{place}");
+            assert_eq!(vote_result(&config.voters, vote), expected, "{location}");
             for others in [&config.voters[..], &[]] {
                 let halves = [&config.voters[..], others];
-                assert_eq!(joint_vote_result(halves, vote), expected, "{place}");
+                assert_eq!(joint_vote_result(halves, vote), expected, "{location}");
             }
         }
         Some(others) => {
             for halves in [[&config.voters, others], [others, &config.voters]] {
                 let halves = halves.map(|half| &half[..]);
-                assert_eq!(joint_vote_result(halves, vote), expected, "{place}");
+                assert_eq!(joint_vote_result(halves, vote), expected, "{location}");
             }
         }
     }
@@ -107,7 +107,7 @@ fn check_vote(command: &Command) {
 #[test]
 fn quorums_are_those_of_the_scripts() {
     let (mut commits, mut votes) = (0, 0);
-    let scripts = folder("quorum");
+    let scripts = directory("quorum");
     if scripts.is_empty() {
         return;
     }
@@ -122,7 +122,7 @@ fn quorums_are_those_of_the_scripts() {
                     check_vote(&command);
                     votes += 1;
                 }
-                other => panic!("{}: no such command: {other}", command.place),
+                other => panic!("{}: no such command: {other}", command.location),
             }
         }
     }

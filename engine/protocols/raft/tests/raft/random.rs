@@ -11,7 +11,7 @@ use std::{
     panic::{AssertUnwindSafe, catch_unwind},
 };
 
-struct Life {
+struct Simulation {
     rng: ChaCha8Rng,
     world: World,
     count: u64,
@@ -25,7 +25,7 @@ struct Life {
     proposals: u64,
 }
 
-impl Life {
+impl Simulation {
     fn new(seed: u64, change: impl Fn(&mut Config)) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let count = [1, 2, 3, 3, 5][rng.random_range(0..5)];
@@ -45,7 +45,7 @@ impl Life {
             change(&mut config);
             world.add(config, DurableState::default());
         }
-        Life {
+        Simulation {
             rng,
             world,
             count,
@@ -255,16 +255,16 @@ fn random_lives_keep_what_raft_promises() {
     let (mut terms, mut committed, mut reads) = (0, 0, 0);
     for seed in (0..=400).filter(|seed| *seed != UNLUCKY) {
         let result = catch_unwind(AssertUnwindSafe(|| {
-            let mut life = Life::new(seed, |_| {});
-            life.run(3000);
-            life.settle();
-            life
+            let mut simulation = Simulation::new(seed, |_| {});
+            simulation.run(3000);
+            simulation.settle();
+            simulation
         }));
-        let life = result.unwrap_or_else(|_| panic!("seed {seed}"));
-        terms += life.world.leaders.len();
-        committed += life.committed.len();
-        let answers = life.world.nodes.values().map(|node| node.reads.len());
-        reads += answers.sum::<usize>();
+        let simulation = result.unwrap_or_else(|_| panic!("seed {seed}"));
+        terms += simulation.world.leaders.len();
+        committed += simulation.committed.len();
+        let read_counts = simulation.world.nodes.values().map(|node| node.reads.len());
+        reads += read_counts.sum::<usize>();
     }
     println!("{terms} terms with a leader, {committed} entries committed, {reads} reads");
     assert!(terms > 1000 && committed > 10_000 && reads > 900);
@@ -273,11 +273,11 @@ fn random_lives_keep_what_raft_promises() {
 /// Whether some life goes wrong when a bug is planted.
 fn finds(mutant: Mutant) -> bool {
     (0..400).any(|seed| {
-        let life = catch_unwind(|| {
-            let mut life = Life::new(seed, |config| config.mutant = Some(mutant));
-            life.run(3000);
+        let simulation = catch_unwind(|| {
+            let mut simulation = Simulation::new(seed, |config| config.mutant = Some(mutant));
+            simulation.run(3000);
         });
-        life.is_err()
+        simulation.is_err()
     })
 }
 
@@ -333,7 +333,7 @@ fn messages_to_catch_up(seed: u64, lacks: u64) -> u64 {
 #[test]
 fn appends_that_come_in_any_order_are_not_sent_again_and_again() {
     let lacks = 1_000;
-    let most = (0..50).map(|seed| messages_to_catch_up(seed, lacks)).max();
-    let each = most.expect("there are seeds") / lacks;
-    assert!(each < 30, "{each} messages for each entry");
+    let max_messages = (0..50).map(|seed| messages_to_catch_up(seed, lacks)).max();
+    let per_entry = max_messages.expect("there are seeds") / lacks;
+    assert!(per_entry < 30, "{per_entry} messages for each entry");
 }

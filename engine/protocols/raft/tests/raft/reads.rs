@@ -39,7 +39,7 @@ fn a_read_at_a_follower_asks_the_leader() {
 }
 
 #[test]
-fn a_leader_that_was_replaced_answers_no_read() {
+fn a_leader_that_was_replaced_serves_no_read() {
     let mut world = World::new(3, |_| {});
     world.elect(1);
     world.isolate(&[1]);
@@ -58,10 +58,10 @@ fn a_leader_that_was_replaced_answers_no_read() {
 }
 
 #[test]
-fn without_a_leader_a_read_is_refused() {
+fn without_a_leader_a_read_is_rejected() {
     let mut world = World::new(3, |_| {});
-    let refused = world.call(1, |raft, now| raft.read(now, 1));
-    assert_eq!(refused, Err(ReadError::NoLeader));
+    let rejected = world.call(1, |raft, now| raft.read(now, 1));
+    assert_eq!(rejected, Err(ReadError::NoLeader));
 }
 
 #[test]
@@ -70,12 +70,12 @@ fn reads_that_wait_are_limited() {
     world.elect(1);
     read(&mut world, 1, 1);
     read(&mut world, 1, 2);
-    let refused = world.call(1, |raft, now| raft.read(now, 3));
-    assert_eq!(refused, Err(ReadError::TooManyReads));
+    let rejected = world.call(1, |raft, now| raft.read(now, 3));
+    assert_eq!(rejected, Err(ReadError::TooManyReads));
 }
 
 #[test]
-fn a_lease_answers_at_once_and_runs_out() {
+fn a_lease_serves_reads_at_once_and_runs_out() {
     let mut world = strong(3);
     world.elect(1);
     live(&mut world, 1);
@@ -158,7 +158,7 @@ fn a_lease_stays_void_when_the_transfer_is_given_up() {
 
 /// Node 2 hears from the leader and has promised to wait; node 3 has promised nothing.
 #[test]
-fn who_promised_a_lease_does_not_campaign_even_when_told_to() {
+fn who_promised_a_lease_does_not_campaign_even_when_ordered_to() {
     let mut world = World::new(3, |config| {
         config.check_quorum = true;
         config.lease_reads = config.id != 3;
@@ -182,7 +182,7 @@ fn who_promised_a_lease_does_not_campaign_even_when_told_to() {
 }
 
 #[test]
-fn a_read_that_the_leader_has_no_room_for_is_refused() {
+fn a_read_that_the_leader_has_no_room_for_is_rejected() {
     let mut world = World::new(3, |config| config.max_pending_reads = 1);
     world.elect(1);
     world.isolate(&[2]);
@@ -192,7 +192,7 @@ fn a_read_that_the_leader_has_no_room_for_is_refused() {
     world.deliver(1);
     world.act(1);
     world.deliver(3);
-    assert_eq!(world.node(3).refused.reads, [8]);
+    assert_eq!(world.node(3).rejections.reads, [8]);
 }
 
 /// Between an election and the first commit of the term nobody knows what is committed.
@@ -252,7 +252,7 @@ fn a_node_that_may_have_promised_a_lease_gives_no_vote_after_a_restart() {
 
 /// Names of reads begin anew with a start of the node.
 #[test]
-fn an_answer_to_an_earlier_incarnation_is_not_for_this_one() {
+fn a_response_to_an_earlier_incarnation_is_not_for_this_one() {
     for (mutant, expected) in [(None, 3), (Some(Mutant::ReadNamesReused), 2)] {
         let mut world = World::new(3, |config| config.mutant = mutant);
         world.elect(1);

@@ -28,7 +28,7 @@ fn all_rest(world: &World) -> bool {
 }
 
 #[test]
-fn a_quiet_group_says_nothing_until_it_is_asked() {
+fn a_quiet_group_sends_nothing_until_it_gets_a_request() {
     let mut world = resting();
     assert!(all_rest(&world));
     for id in IDS {
@@ -51,7 +51,7 @@ fn a_quiet_group_says_nothing_until_it_is_asked() {
 }
 
 #[test]
-fn a_leader_that_died_while_all_rested_is_replaced_when_something_is_asked() {
+fn a_leader_that_died_while_all_rested_is_replaced_when_a_request_arrives() {
     let mut world = resting();
     world.isolate(&[1]);
     live(&mut world, 10 * ELECTION_TICKS);

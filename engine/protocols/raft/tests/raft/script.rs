@@ -6,7 +6,7 @@ use std::{fs, path::PathBuf};
 #[derive(Clone, Debug)]
 pub struct Command {
     /// Where it stands, for messages.
-    pub place: String,
+    pub location: String,
     pub name: String,
     /// What has no `=`.
     pub words: Vec<String>,
@@ -27,7 +27,7 @@ impl Command {
     /// An option's only value.
     pub fn value(&self, key: &str) -> Option<&str> {
         self.option(key).map(|values| {
-            assert_eq!(values.len(), 1, "{}: {key} has one value", self.place);
+            assert_eq!(values.len(), 1, "{}: {key} has one value", self.location);
             &values[0][..]
         })
     }
@@ -38,18 +38,18 @@ impl Command {
             let parsed = values.iter().map(|value| value.parse());
             parsed
                 .collect::<Result<_, _>>()
-                .unwrap_or_else(|_| panic!("{}: {key} has numbers", self.place))
+                .unwrap_or_else(|_| panic!("{}: {key} has numbers", self.location))
         };
         self.option(key).map(numbers)
     }
 }
 
 /// The scripts of a folder, by name, in order; none where the data is absent, and then a test has nothing to do.
-pub fn folder(name: &str) -> Vec<(String, Vec<Command>)> {
-    let Some(folder) = holdfast_fixtures::public(&format!("etcd-raft/{name}")) else {
+pub fn directory(name: &str) -> Vec<(String, Vec<Command>)> {
+    let Some(directory) = holdfast_fixtures::public(&format!("etcd-raft/{name}")) else {
         return Vec::new();
     };
-    let entries = fs::read_dir(&folder).expect("the data can be read");
+    let entries = fs::read_dir(&directory).expect("the data can be read");
     let mut paths: Vec<PathBuf> = entries.map(|entry| entry.unwrap().path()).collect();
     paths.sort();
     paths
@@ -83,7 +83,7 @@ fn parse(name: &str, text: &str) -> Vec<Command> {
 }
 
 /// Words are separated by spaces, except within parentheses.
-fn parse_command(place: String, line: &str) -> Command {
+fn parse_command(location: String, line: &str) -> Command {
     let mut words = vec![String::new()];
     let mut depth = 0;
     for c in line.trim().chars() {
@@ -100,7 +100,7 @@ fn parse_command(place: String, line: &str) -> Command {
     }
     let mut words = words.into_iter().filter(|word| !word.is_empty());
     let mut command = Command {
-        place,
+        location,
         name: words.next().expect("the line is not empty"),
         words: Vec::new(),
         options: Vec::new(),

@@ -65,7 +65,7 @@ impl DurableState {
 
 /// What the leader refused of what a node had passed on to it.
 #[derive(Clone, Debug, Default)]
-pub struct Refused {
+pub struct Rejections {
     pub proposals: Vec<u64>,
     pub reads: Vec<u64>,
 }
@@ -87,7 +87,7 @@ pub struct Node {
     pub durable: DurableState,
     pub applied: Vec<Entry>,
     pub reads: Vec<(u64, Index)>,
-    pub refused: Refused,
+    pub rejections: Rejections,
     pub events: Vec<Event>,
     config: Config,
     starts: u64,
@@ -116,7 +116,7 @@ impl Node {
             durable,
             applied: Vec::new(),
             reads: Vec::new(),
-            refused: Refused::default(),
+            rejections: Rejections::default(),
             events: Vec::new(),
             config,
             starts,
@@ -150,8 +150,8 @@ impl Node {
             match output {
                 Output::Event(event) => self.events.push(event),
                 Output::ReadReady { context, index } => self.reads.push((context, index)),
-                Output::ProposalRefused { number } => self.refused.proposals.push(number),
-                Output::ReadRefused { context } => self.refused.reads.push(context),
+                Output::ProposalRefused { number } => self.rejections.proposals.push(number),
+                Output::ReadRefused { context } => self.rejections.reads.push(context),
                 output => self.outputs.push_back(output),
             }
         }

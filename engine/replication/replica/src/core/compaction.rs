@@ -5,7 +5,7 @@ use crate::{SnapshotFile, StateFiles, StateMachine, StoreCommand};
 use holdfast_raft::{Entry, Index, LogRead, Mode, Nanos};
 
 /// Payload bytes of log that may be retained after a snapshot, even if the snapshot is smaller.
-const KEPT_BYTES: u64 = 16 << 20;
+const RETAINED_BYTES: u64 = 16 << 20;
 
 impl<S: StateMachine> Replica<S> {
     /// Makes a leader keep the entries that lagging followers need only on disk. The caller must serve
@@ -27,7 +27,7 @@ impl<S: StateMachine> Replica<S> {
     pub(super) fn compact_log(&mut self, snapshot: &SnapshotFile) -> Index {
         let index = snapshot.meta.index;
         // The log in memory should not be much larger than the in-memory state.
-        let worth = snapshot.bytes.max(KEPT_BYTES);
+        let worth = snapshot.bytes.max(RETAINED_BYTES);
         let by_bytes = self
             .raft
             .log_within(index, self.settings.snapshot_bytes.min(worth));
@@ -75,10 +75,14 @@ impl<S: StateMachine> Replica<S> {
             return Some(base);
         }
         let evicted = base..self.raft.first_index() - 1;
-        let positions = self.raft.progress().iter().map(|it| match it.mode() {
-            Mode::Replicate => it.matched(),
-            Mode::Probe | Mode::Snapshot(_) => it.next() - 1,
-        });
+        let positions = self
+            .raft
+            .progress()
+            .iter()
+            .map(|progress| match progress.mode() {
+                Mode::Replicate => progress.matched(),
+                Mode::Probe | Mode::Snapshot(_) => progress.next() - 1,
+            });
         let replays = positions.filter(|index| evicted.contains(index));
         replays.chain(self.transfer_index()).min()
     }

@@ -47,7 +47,7 @@ impl<S: StateMachine> Replica<S> {
 
     /// Records that `peer` has connected and supports membership changes.
     pub fn handle_met(&mut self, peer: NodeId) {
-        self.met.insert(peer);
+        self.capable_peers.insert(peer);
     }
 
     /// Proposes a membership change. The result is a postcard-encoded `Result<(), MembershipError>`. An accepted change is
@@ -70,9 +70,10 @@ impl<S: StateMachine> Replica<S> {
         if !is_leader || self.state.members().is_able() || self.all_able_term == term {
             return;
         }
-        let is_met = |id: &NodeId| *id == own || self.met.contains(id);
+        let is_met = |id: &NodeId| *id == own || self.capable_peers.contains(id);
         let is_guessed = planted!(self.settings.mutant, AbleUnasked);
-        let all_met = self.state.group().members().iter().all(is_met) && !self.met.is_empty();
+        let all_met =
+            self.state.group().members().iter().all(is_met) && !self.capable_peers.is_empty();
         if all_met || is_guessed {
             self.all_able_term = term;
             // A timestamp of zero keeps the previous command's time, so no clock is needed.
@@ -81,8 +82,8 @@ impl<S: StateMachine> Replica<S> {
     }
 
     /// Records a peer's data directory id. The leader proposes to store it in the replicated state.
-    pub fn handle_folder(&mut self, peer: NodeId, folder: u64) {
-        self.directory_ids.insert(peer, folder);
+    pub fn handle_directory_id(&mut self, peer: NodeId, directory: u64) {
+        self.directory_ids.insert(peer, directory);
     }
 
     /// Discards the directory ids that a new leader learned in earlier terms, because a member may have lost its disk
@@ -98,21 +99,21 @@ impl<S: StateMachine> Replica<S> {
             return;
         }
         self.directory_ids.retain(|node, _| *node == own);
-        let known = self.state.members().folders();
+        let known = self.state.members().directory_ids();
         let mut members = self.state.group().members();
         members.retain(|node| *node != own && !known.contains_key(node));
-        self.unasked_folders = members;
+        self.unasked_directories = members;
     }
 
     /// Returns the members whose data directory ids must be requested.
-    pub fn unasked_folders(&mut self) -> Vec<NodeId> {
-        std::mem::take(&mut self.unasked_folders)
+    pub fn directory_ids_to_request(&mut self) -> Vec<NodeId> {
+        std::mem::take(&mut self.unasked_directories)
     }
 
     /// Drops directory ids that were removed from the replicated state. Otherwise a later leader could propose an old
     /// id again.
     pub(super) fn forget_directory_ids(&mut self) {
-        let known = self.state.members().folders();
+        let known = self.state.members().directory_ids();
         for node in &self.had_directory_ids {
             if !known.contains_key(node) {
                 self.directory_ids.remove(node);
@@ -137,7 +138,7 @@ impl<S: StateMachine> Replica<S> {
         if !blocked.is_empty() {
             self.next_directory_id_request =
                 now.saturating_add(self.settings.raft.election_timeout);
-            self.unasked_folders.extend(blocked);
+            self.unasked_directories.extend(blocked);
         }
     }
 
@@ -152,33 +153,43 @@ impl<S: StateMachine> Replica<S> {
 
     /// Returns true if the replicated state has a member's directory id, or if directory ids are not in use.
     fn is_known(&self, node: NodeId) -> bool {
-        self.directory_ids.is_empty() || self.state.members().folders().contains_key(&node)
+        self.directory_ids.is_empty() || self.state.members().directory_ids().contains_key(&node)
     }
 
     /// Proposes the directory ids that are missing from the replicated state.
     fn propose_missing_directory_ids(&mut self, now: Nanos) {
         let members = self.state.group().members();
-        let known = self.state.members().folders();
+        let known = self.state.members().directory_ids();
         let unknown =
             |(node, _): &(&NodeId, &u64)| members.contains(*node) && !known.contains_key(*node);
         let missing = self.directory_ids.iter().filter(unknown);
-        let missing: Vec<_> = missing.map(|(node, folder)| (*node, *folder)).collect();
-        for (node, folder) in missing {
-            self.propose_directory_id(now, node, folder);
+        let missing: Vec<_> = missing
+            .map(|(node, directory)| (*node, *directory))
+            .collect();
+        for (node, directory) in missing {
+            self.propose_directory_id(now, node, directory);
         }
     }
 
     /// Proposes a member's directory id, at most once per election timeout. Zero removes the id.
-    fn propose_directory_id(&mut self, now: Nanos, node: NodeId, folder: u64) {
+    fn propose_directory_id(&mut self, now: Nanos, node: NodeId, directory: u64) {
         let timeout = self.settings.raft.election_timeout;
         let is_due = |at: &Nanos| now >= at.saturating_add(timeout);
         if self
             .directory_ids_proposed_at
-            .get(&(node, folder))
+            .get(&(node, directory))
             .is_none_or(is_due)
         {
-            self.directory_ids_proposed_at.insert((node, folder), now);
-            let _ = self.propose_change(now, 0, &GroupCommand::Know { node, folder });
+            self.directory_ids_proposed_at
+                .insert((node, directory), now);
+            let _ = self.propose_change(
+                now,
+                0,
+                &GroupCommand::Know {
+                    node,
+                    folder: directory,
+                },
+            );
             self.directory_ids_until = self.raft.last_index();
         }
     }
@@ -187,7 +198,7 @@ impl<S: StateMachine> Replica<S> {
     /// directory id.
     pub(super) fn may_admit(&mut self, now: Nanos, node: NodeId) -> bool {
         self.directory_ids.remove(&node);
-        let is_vacant = !self.state.members().folders().contains_key(&node);
+        let is_vacant = !self.state.members().directory_ids().contains_key(&node);
         if !is_vacant {
             self.propose_directory_id(now, node, 0);
         }

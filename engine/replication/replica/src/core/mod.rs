@@ -79,7 +79,7 @@ pub struct Replica<S> {
     /// Whether a member needs a snapshot and none is available.
     wants_snapshot: bool,
     /// Peers known to support membership changes.
-    met: BTreeSet<NodeId>,
+    capable_peers: BTreeSet<NodeId>,
     /// The last term in which this replica proposed `AllAble`.
     all_able_term: Term,
     /// The data directory ids reported by peers and by this replica.
@@ -90,7 +90,7 @@ pub struct Replica<S> {
     directory_ids_term: Term,
     /// The highest log index that may contain a directory id, as far as this leader knows.
     directory_ids_until: Index,
-    unasked_folders: Vec<NodeId>,
+    unasked_directories: Vec<NodeId>,
     next_directory_id_request: Nanos,
     /// The time at which each directory id was last proposed.
     directory_ids_proposed_at: BTreeMap<(NodeId, u64), Nanos>,
@@ -103,7 +103,7 @@ pub struct Replica<S> {
     /// Payload bytes that the disk state machine has not yet applied.
     disk_backlog: usize,
     /// An applied index that is not yet reported to Raft, so that Raft emits no more entries (backpressure).
-    held: Option<Index>,
+    deferred_applied: Option<Index>,
     transfers: Transfers,
     /// The peers without a leader that have requested a snapshot, each with the time at which its request expires.
     peer_transfers: BTreeMap<NodeId, Nanos>,
@@ -158,20 +158,20 @@ impl<S: StateMachine> Replica<S> {
             evicts: false,
             lent_bytes: 0,
             wants_snapshot: false,
-            met: BTreeSet::new(),
+            capable_peers: BTreeSet::new(),
             all_able_term: 0,
             marked: 0,
             directory_ids: BTreeMap::new(),
             had_directory_ids: BTreeSet::new(),
             directory_ids_term: 0,
             directory_ids_until: 0,
-            unasked_folders: Vec::new(),
+            unasked_directories: Vec::new(),
             next_directory_id_request: 0,
             directory_ids_proposed_at: BTreeMap::new(),
             removal: None,
             bytes_since_snapshot: 0,
             disk_backlog: 0,
-            held: None,
+            deferred_applied: None,
             transfers,
             peer_transfers: BTreeMap::new(),
             outputs: VecDeque::new(),
@@ -286,10 +286,10 @@ impl<S: StateMachine> Replica<S> {
                 offset,
                 bytes,
             } => {
-                let is_wanted = self
+                let is_needed = self
                     .transfers
                     .was_read(to, &file, offset, bytes.len() as u64);
-                if is_wanted && let Some(term) = self.chunk_term(to) {
+                if is_needed && let Some(term) = self.chunk_term(to) {
                     let message = Message::chunk(self.raft.id(), term, file, offset, bytes);
                     self.outputs.push_back(Output::Send { to, message });
                     if let Some(chunk) = self.transfers.next_chunk(to) {
@@ -349,7 +349,7 @@ impl<S: StateMachine> Replica<S> {
             }
         }
         if self.disk_backlog <= MAX_DISK_BACKLOG
-            && let Some(index) = self.held.take()
+            && let Some(index) = self.deferred_applied.take()
         {
             self.raft.handle_applied(now, index);
         }
@@ -701,7 +701,7 @@ impl<S: StateMachine> Replica<S> {
             let event = Event::Applied { index: last.index };
             self.outputs.push_back(Output::Event(event));
             if self.disk_backlog > MAX_DISK_BACKLOG {
-                self.held = Some(last.index);
+                self.deferred_applied = Some(last.index);
             } else {
                 self.raft.handle_applied(now, last.index);
             }

@@ -66,7 +66,7 @@ impl<S: StateMachine> Replica<S> {
     pub(super) fn snapshot_taken(&mut self, now: Nanos, file: SnapshotFile) {
         self.taking_snapshot = false;
         self.refresh_files();
-        // Raft may not have been given this applied index yet; see `held`.
+        // Raft may not have been given this applied index yet; see `deferred_applied`.
         self.raft.handle_applied(now, file.meta.index);
         self.adopt_snapshot(file);
         if self.machine_wants_snapshot() {
@@ -256,11 +256,11 @@ impl<S: StateMachine> Replica<S> {
             self.drain_raft(now);
             term == self.raft.term()
         };
-        let wanted = is_from_source
+        let is_expected = is_from_source
             && self.raft.role() != Role::Leader
             && file.meta.index > self.raft.commit()
             && file.bytes <= crate::snapshot::MAX_SNAPSHOT_BYTES;
-        if !wanted {
+        if !is_expected {
             if is_from_source && file.meta.index <= self.raft.commit() {
                 let message = Message::SnapshotReceived {
                     from: self.raft.id(),
@@ -308,7 +308,7 @@ impl<S: StateMachine> Replica<S> {
         self.applied_before = (self.state.applied(), self.state.applied_term());
         self.bytes_since_snapshot = 0;
         // Raft continues from the snapshot, which is past the withheld applied index.
-        self.held = None;
+        self.deferred_applied = None;
         self.outputs
             .push_back(Output::InstallOnDisk { file: file.clone() });
         self.snapshot = Some(file);

@@ -57,20 +57,20 @@ impl<S: StateMachine> Driver<S> {
     /// Publishes the cluster state to this node's other groups, if it has changed.
     pub(super) fn publish_cluster(&mut self) {
         let state = self.replica.state();
-        let wanted = state.members();
+        let desired = state.members();
         let is_published = |(group, members): &(Arc<Configuration>, Members)| {
-            Arc::ptr_eq(group, state.group()) && members == wanted
+            Arc::ptr_eq(group, state.group()) && members == desired
         };
         if self.published_cluster.as_ref().is_some_and(is_published) {
             return;
         }
-        self.published_cluster = Some((state.group().clone(), wanted.clone()));
+        self.published_cluster = Some((state.group().clone(), desired.clone()));
         let own = self.replica.raft().id();
         let staying = state
             .group()
             .voters
             .iter()
-            .filter(|id| !wanted.is_leaving(**id));
+            .filter(|id| !desired.is_leaving(**id));
         let members = staying.map(|id| {
             let address = match *id == own {
                 true => Some(self.own_address.clone()),
@@ -79,9 +79,9 @@ impl<S: StateMachine> Driver<S> {
             (*id, address.unwrap_or_default())
         });
         let cluster = Cluster {
-            since: wanted.changed(),
+            since: desired.changed(),
             members: members.collect(),
-            groups: wanted.groups().clone(),
+            groups: desired.groups().clone(),
         };
         self.cluster.send_if_modified(|known| {
             let changed = **known != cluster;

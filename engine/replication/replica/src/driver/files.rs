@@ -4,7 +4,7 @@
 use super::Driver;
 use crate::{
     SnapshotFile, StateFiles, StateMachine, StoreDone,
-    state_files::{read_error, state_folder},
+    state_files::{read_error, state_directory},
     storage::Done,
 };
 use holdfast_host::{Host, TaskHandle, contained};
@@ -66,7 +66,7 @@ impl<S: StateMachine> Driver<S> {
                 let (sender, durable) = watch::channel(index);
                 let compactor = Compactor {
                     host: self.host.clone(),
-                    state_directory: state_folder(&self.directory),
+                    state_directory: state_directory(&self.directory),
                     durable,
                     newest: self.files.newest.clone(),
                     stop: self.files.stop.clone(),
@@ -143,7 +143,7 @@ struct Compactor<S> {
 
 impl<S: StateMachine> Compactor<S> {
     /// Runs maintenance steps while there is work, sleeping after each for about as long as it took.
-    async fn run(mut self, mut held: (Index, S)) {
+    async fn run(mut self, mut current: (Index, S)) {
         while !self.stop.load(Ordering::Relaxed) {
             let newer = swap(&self.newest, None);
             let (state_directory, stop, began) = (
@@ -152,24 +152,24 @@ impl<S: StateMachine> Compactor<S> {
                 self.host.now(),
             );
             let step = self.host.blocking(move |disk| {
-                let (index, mut machine) = newer.unwrap_or(held);
+                let (index, mut machine) = newer.unwrap_or(current);
                 let files = machine.files_mut().expect("the state machine has files");
                 let step = contained(|| files.tidy(disk, &state_directory, index, &stop))
                     .unwrap_or_else(|panic| Err(read_error(files, panic)));
                 ((index, machine), step)
             });
             let has_worked;
-            (held, has_worked) = step.await;
+            (current, has_worked) = step.await;
             match has_worked {
                 Ok(true) => {
                     let _ = self.done.send(Done::Tidied);
-                    let took = self.host.now().since(began);
-                    self.host.sleep(took.min(MAX_DELAY)).await;
+                    let elapsed = self.host.now().since(began);
+                    self.host.sleep(elapsed.min(MAX_DELAY)).await;
                 }
                 Ok(false) if self.durable.changed().await.is_ok() => {}
                 Ok(false) => return,
                 // The scrub and the status report it, and the replica keeps serving what it can read.
-                Err(error) if held.1.files().and_then(StateFiles::corruption).is_some() => {
+                Err(error) if current.1.files().and_then(StateFiles::corruption).is_some() => {
                     return tracing::error!(%error, "compaction stopped at a corrupt file");
                 }
                 Err(error) => return drop(self.done.send(Done::Failed(error.into()))),

@@ -104,14 +104,14 @@ impl<S: StateMachine> Driver<S> {
                     };
                     // A stopped service leaves commands unapplied.
                     let supervisor = self.host.supervisor();
-                    let is_complete = supervisor.is_none_or(|it| it.stopped().is_empty());
+                    let is_complete = supervisor.is_none_or(|active| active.stopped().is_empty());
                     if is_complete && build == node.build.load(Ordering::Relaxed) {
                         self.hash_state(index, state);
                     }
                 }
                 Control::Report { index, node, hash } if index == self.comparison.index => {
                     self.comparison.reports.insert(node, hash);
-                    self.judge_comparison();
+                    self.check_comparison();
                 }
                 Control::Report { .. } => {}
             }
@@ -151,10 +151,10 @@ impl<S: StateMachine> Driver<S> {
             let _ = self.replica.propose(now, 0, [(Target::Group, report)]);
         }
         self.comparison.own = Some(hash);
-        self.judge_comparison();
+        self.check_comparison();
     }
 
-    fn judge_comparison(&mut self) {
+    fn check_comparison(&mut self) {
         let (raft, index) = (self.replica.raft(), self.comparison.index);
         let agreement = self
             .comparison
@@ -203,8 +203,8 @@ impl<S: StateMachine> Driver<S> {
                 self.replica.raft().id(),
             );
             self.host.spawn("replica-admit", async move {
-                let met = host.timeout(VERSION_TIMEOUT, meet(&host, own, to, &address)).await;
-                let version = met.ok().and_then(Result::ok).map(|met| met.version);
+                let group_info = host.timeout(VERSION_TIMEOUT, meet(&host, own, to, &address)).await;
+                let version = group_info.ok().and_then(Result::ok).map(|group_info| group_info.version);
                 if let Some(version) = version.filter(|version| *version < required) {
                     tracing::error!(
                         "node {to} runs data version {version}, but the cluster's data needs {required}: upgrade it"

@@ -37,15 +37,18 @@ impl<S: StateMachine> Driver<S> {
                     let due = Due { meta, state };
                     match self.disk_task {
                         Some(_) => self.on_disk(Work::Hold(due)),
-                        None => self.take_snapshot(due, OnDisk::held_without_machine()),
+                        None => self.take_snapshot(due, OnDisk::pinned_without_machine()),
                     }
                 }
                 Output::DropWholeSnapshot => {
-                    self.whole = None;
+                    self.full_snapshot = None;
                     self.on_disk(Work::Release);
                 }
                 Output::Store(StoreCommand::ReadChunk { to, file, offset })
-                    if self.whole.as_ref().is_some_and(|w| *w.file() == file) =>
+                    if self
+                        .full_snapshot
+                        .as_ref()
+                        .is_some_and(|w| *w.file() == file) =>
                 {
                     self.read_chunk(to, offset);
                 }

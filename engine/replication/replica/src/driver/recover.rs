@@ -17,13 +17,13 @@ pub(super) fn open<S: StateMachine>(
     machine: Option<&mut (dyn DiskMachine + 'static)>,
 ) -> Result<(Store<S>, Recovered<S>), StoreError> {
     disk.create_dir(directory)?;
-    if let Some(why) = exclusion::refused(disk, directory)?
+    if let Some(reason) = exclusion::unusable_reason(disk, directory)?
         && !planted!(options.mutant, RefusalForgotten)
     {
-        return Err(StoreError::Refused(why));
+        return Err(StoreError::Refused(reason));
     }
-    if let Some((Mark::RolledBack | Mark::Unusable, why)) = Mark::find(disk, directory)? {
-        return Err(StoreError::Inconsistent(why));
+    if let Some((Mark::RolledBack | Mark::Unusable, reason)) = Mark::find(disk, directory)? {
+        return Err(StoreError::Inconsistent(reason));
     }
 
     let (mut store, mut recovered) = Store::open(disk, directory, options, template)?;

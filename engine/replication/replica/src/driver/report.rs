@@ -57,7 +57,7 @@ impl<S: StateMachine> Driver<S> {
                     self.data_id.store(members.data_id(), Ordering::Relaxed);
                 }
                 if self.followed.is_none() {
-                    self.port.set_directory_ids(members.folders());
+                    self.port.set_directory_ids(members.directory_ids());
                     self.publish_cluster();
                 }
                 self.applied.send_replace(index);
@@ -85,17 +85,17 @@ impl<S: StateMachine> Driver<S> {
     }
 
     /// Records a log fsync, and logs a warning if it was slow.
-    pub(super) fn note_sync(&mut self, commands: u64, took: Duration) {
+    pub(super) fn note_sync(&mut self, commands: u64, elapsed: Duration) {
         self.stats.syncs += 1;
         self.stats.commands += commands;
-        self.stats.sync_time += took;
-        self.stats.slowest_sync = self.stats.slowest_sync.max(took);
-        self.timings.sync.observe(took);
-        if took < SLOW_SYNC {
+        self.stats.sync_time += elapsed;
+        self.stats.slowest_sync = self.stats.slowest_sync.max(elapsed);
+        self.timings.sync.observe(elapsed);
+        if elapsed < SLOW_SYNC {
             return;
         }
         let now = self.host.now();
-        self.stats.last_slow = Some((now, took));
+        self.stats.last_slow = Some((now, elapsed));
         if self
             .slow_sync_logged_at
             .is_none_or(|at| now.since(at) >= SLOW_SYNC_WARN_INTERVAL)
@@ -103,7 +103,7 @@ impl<S: StateMachine> Driver<S> {
             self.slow_sync_logged_at = Some(now);
             tracing::warn!(
                 group = self.name(),
-                took_ms = took.as_millis() as u64,
+                took_ms = elapsed.as_millis() as u64,
                 "the disk is slow: every write waits for an fsync of the log. Move the data directory to a faster or dedicated disk"
             );
         }
@@ -257,8 +257,8 @@ impl<S: StateMachine> Driver<S> {
     /// This means that it lost its disk and was started without its peers.
     pub(super) fn check_conflicting_bootstrap(&self, peer: NodeId) -> Result<(), StoreError> {
         let raft = self.replica.raft();
-        let is_alone = raft.configuration().is_alone(raft.id());
-        if !self.is_new || !is_alone || self.host.now() >= self.settled_at {
+        let is_sole_voter = raft.configuration().is_alone(raft.id());
+        if !self.is_new || !is_sole_voter || self.host.now() >= self.settled_at {
             return Ok(());
         }
         Err(StoreError::Refused(format!(
@@ -300,10 +300,10 @@ impl<S: StateMachine> Driver<S> {
     }
 
     /// Stops this replica, which has no data, so that it restarts and joins the others.
-    fn start_again(&self, why: &str) -> Result<(), StoreError> {
+    fn start_again(&self, reason: &str) -> Result<(), StoreError> {
         self.starts_again.store(true, Ordering::Relaxed);
         Err(StoreError::Inconsistent(format!(
-            "this node has no data, and {why}; a restart lets it join"
+            "this node has no data, and {reason}; a restart lets it join"
         )))
     }
 
@@ -447,9 +447,9 @@ impl<S: StateMachine> Driver<S> {
     fn members(&self) -> Vec<MemberStatus> {
         let raft = self.replica.raft();
         let group = raft.configuration();
-        let wanted = self.replica.state().members();
+        let desired = self.replica.state().members();
         let mut ids = group.members();
-        ids.extend(wanted.addresses().map(|(node, _)| node));
+        ids.extend(desired.addresses().map(|(node, _)| node));
         ids.sort_unstable();
         ids.dedup();
         let member = |id| {
@@ -463,7 +463,9 @@ impl<S: StateMachine> Driver<S> {
                 id,
                 address: address.unwrap_or_default(),
                 role: match () {
-                    () if group.voters.contains(&id) && !wanted.is_leaving(id) => MemberRole::Voter,
+                    () if group.voters.contains(&id) && !desired.is_leaving(id) => {
+                        MemberRole::Voter
+                    }
                     () if group.is_voter(id) => MemberRole::Leaving,
                     () if group.learners.contains(&id) => MemberRole::Learner,
                     () => MemberRole::Coming,

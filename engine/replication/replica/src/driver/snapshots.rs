@@ -24,11 +24,11 @@ impl<S: StateMachine> Driver<S> {
         self.beside_the_log("replica-snapshot", move |disk| {
             let applied = on_disk.applied;
             let own = snapshot::write(disk, &directory, group, &meta, &state, applied, mutant)?;
-            let whole = match on_disk.held {
-                Some(held) => WholeSnapshot::new(disk, &directory, &own, held)?,
+            let full_snapshot = match on_disk.pinned {
+                Some(pinned) => WholeSnapshot::new(disk, &directory, &own, pinned)?,
                 None => None,
             };
-            Ok((StoreDone::SnapshotTaken(own), whole))
+            Ok((StoreDone::SnapshotTaken(own), full_snapshot))
         });
     }
 
@@ -39,7 +39,7 @@ impl<S: StateMachine> Driver<S> {
         let (directory, group) = (self.directory.clone(), self.group);
         let (stop, mutant) = (self.files.stop.clone(), self.replica.settings().mutant);
         let chunk_bytes = self.snapshot_chunk_bytes / 4;
-        let (Due { meta, mut state }, OnDisk { applied, held }) = (due, on_disk);
+        let (Due { meta, mut state }, OnDisk { applied, pinned }) = (due, on_disk);
         let work = async move {
             let written = host.blocking(move |disk| {
                 let own = snapshot::write(disk, &directory, group, &meta, &state, applied, mutant)?;
@@ -49,15 +49,22 @@ impl<S: StateMachine> Driver<S> {
             let (own, state) = written.await?;
             let name = (group, own.meta.clone());
             let _ = done.send(Done::Sealed(own, state.machine().clone()));
-            if let Some(held) = held {
+            if let Some(pinned) = pinned {
                 tracing::info!(
                     "a member is too far behind to catch up from the log; sending it a full snapshot"
                 );
-                let whole = host.blocking(move |disk| {
-                    WholeSnapshot::of_files(disk, name, &state, (applied, held), chunk_bytes, &stop)
+                let full_snapshot = host.blocking(move |disk| {
+                    WholeSnapshot::of_files(
+                        disk,
+                        name,
+                        &state,
+                        (applied, pinned),
+                        chunk_bytes,
+                        &stop,
+                    )
                 });
-                let whole = whole.await?.map(Arc::new);
-                let _ = done.send(whole.map_or(Done::NotWhole, Done::Whole));
+                let full_snapshot = full_snapshot.await?.map(Arc::new);
+                let _ = done.send(full_snapshot.map_or(Done::NotWhole, Done::Whole));
             }
             Ok(())
         };
@@ -72,19 +79,19 @@ impl<S: StateMachine> Driver<S> {
 
     /// Reads a chunk of the full snapshot kept for followers.
     pub(super) fn read_chunk(&self, to: NodeId, offset: u64) {
-        let Some(whole) = self.whole.clone() else {
+        let Some(full_snapshot) = self.full_snapshot.clone() else {
             return;
         };
         let len = self.snapshot_chunk_bytes;
         self.beside_the_log("replica-piece", move |disk| {
-            let read = match whole.read(disk, offset, len) {
+            let read = match full_snapshot.read(disk, offset, len) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
                 read => read.ok().flatten(),
             };
             let done = match read {
                 Some(bytes) => StoreDone::Chunk {
                     to,
-                    file: whole.file().clone(),
+                    file: full_snapshot.file().clone(),
                     offset,
                     bytes: bytes.into(),
                 },
@@ -105,9 +112,9 @@ impl<S: StateMachine> Driver<S> {
         let (host, done) = (self.host.clone(), self.done_sender.clone());
         self.host.spawn(name, async move {
             match host.blocking(work).await {
-                Ok((stored, whole)) => {
-                    if let Some(whole) = whole {
-                        let _ = done.send(Done::Whole(Arc::new(whole)));
+                Ok((stored, full_snapshot)) => {
+                    if let Some(full_snapshot) = full_snapshot {
+                        let _ = done.send(Done::Whole(Arc::new(full_snapshot)));
                     }
                     let _ = done.send(Done::Beside(stored));
                 }

@@ -8,7 +8,7 @@ use crate::{
     StorageStatus, StoreOptions,
     control::Comparison,
     disk_task::DiskTask,
-    groups::Beside,
+    groups::ExtraGroup,
     hints::PeerHints,
     stall::Writes,
     storage::Storage,
@@ -62,22 +62,22 @@ impl<S: StateMachine> ReplicaHandle<S> {
         config: ReplicaConfig,
         machine: S,
         extras: Extras<S>,
-        beside: Option<Beside>,
+        extra_group: Option<ExtraGroup>,
     ) -> Result<Self, StartError> {
         let Extras {
             mut disk_machine,
             observer,
             recovery,
             birth: data_id,
-            folder,
+            folder: directory_id,
             is_settled,
             has_begun,
             kin: same_cluster_check,
         } = extras;
-        let folder = if planted!(config.settings.mutant, FolderNotTold) {
+        let directory_id = if planted!(config.settings.mutant, FolderNotTold) {
             0
         } else {
-            folder
+            directory_id
         };
         let mut rng = host.rng("replica");
         let origin = rng.next_u64();
@@ -90,10 +90,12 @@ impl<S: StateMachine> ReplicaHandle<S> {
             mutant: config.settings.mutant,
         };
         let files = Arc::new((config.directory.clone(), options.clone()));
-        let node = beside
+        let node = extra_group
             .as_ref()
-            .map_or_else(Arc::default, |beside| beside.port.link().node.clone());
-        let has_epochs = beside.is_none() && folder != 0;
+            .map_or_else(Arc::default, |extra_group| {
+                extra_group.port.link().node.clone()
+            });
+        let has_epochs = extra_group.is_none() && directory_id != 0;
         let (directory, wall, shared) = (config.directory.clone(), host.unix_time(), node.clone());
         let opened = host
             .blocking(move |disk| {
@@ -145,7 +147,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
                 "recovered from disk"
             );
         }
-        let listener = match &beside {
+        let listener = match &extra_group {
             Some(_) => None,
             None => {
                 let listener = host.network.listen(config.listen).await;
@@ -163,9 +165,9 @@ impl<S: StateMachine> ReplicaHandle<S> {
         replica.enable_eviction();
         let mut others: Vec<_> = config.peers.keys().copied().collect();
         others.retain(|peer| *peer != config.settings.raft.id);
-        if let Some(beside) = &beside {
-            replica.rest_after(now.as_nanos(), beside.rest_after.as_nanos() as u64);
-            wake_on_cluster_change(&host, beside.cluster.clone(), arrival_send.clone());
+        if let Some(extra_group) = &extra_group {
+            replica.rest_after(now.as_nanos(), extra_group.rest_after.as_nanos() as u64);
+            wake_on_cluster_change(&host, extra_group.cluster.clone(), arrival_send.clone());
         } else {
             // The services that accept writes without a quorum keep their state in the first group.
             replica.enable_catch_up();
@@ -205,7 +207,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             } else {
                 data_id.clone()
             },
-            directory_id: folder,
+            directory_id,
             directory_ids: DirectoryIds::default(),
             standing: standing.clone(),
             settled_at,
@@ -216,28 +218,33 @@ impl<S: StateMachine> ReplicaHandle<S> {
             node: node.clone(),
             arrivals: arrival_send,
         };
-        if beside.is_none() && folder != 0 {
-            link.directory_ids.set(replica.state().members().folders());
-            replica.handle_folder(link.id, folder);
+        if extra_group.is_none() && directory_id != 0 {
+            link.directory_ids
+                .set(replica.state().members().directory_ids());
+            replica.handle_directory_id(link.id, directory_id);
         }
         // A node presents the same identity to its peers in all groups.
-        let link = match &beside {
+        let link = match &extra_group {
             None => link,
-            Some(beside) => Link {
-                group: beside.number,
+            Some(extra_group) => Link {
+                group: extra_group.number,
                 idle: Some(IDLE),
-                cluster: beside.port.link().cluster,
-                recovery: beside.port.link().recovery,
-                data_id: beside.port.link().data_id.clone(),
-                directory_id: beside.port.link().directory_id,
-                directory_ids: beside.port.link().directory_ids.clone(),
+                cluster: extra_group.port.link().cluster,
+                recovery: extra_group.port.link().recovery,
+                data_id: extra_group.port.link().data_id.clone(),
+                directory_id: extra_group.port.link().directory_id,
+                directory_ids: extra_group.port.link().directory_ids.clone(),
                 ..link
             },
         };
         node.recovery.store(link.recovery.0, Ordering::Relaxed);
-        let (number, hints, writes) = match &beside {
+        let (number, hints, writes) = match &extra_group {
             None => (0, PeerHints::default(), Writes::default()),
-            Some(beside) => (beside.number, beside.hints.clone(), beside.writes.clone()),
+            Some(extra_group) => (
+                extra_group.number,
+                extra_group.hints.clone(),
+                extra_group.writes.clone(),
+            ),
         };
         let own_address = config.peers.get(&config.settings.raft.id);
         let own_address = own_address.cloned().unwrap_or_default();
@@ -245,9 +252,9 @@ impl<S: StateMachine> ReplicaHandle<S> {
         // A member may connect before this node knows its address.
         let known = replica.raft().configuration().members();
         known.into_iter().for_each(|member| callable.add(member));
-        let gossip = match &beside {
+        let gossip = match &extra_group {
             None => Gossip::new(&link, &hints),
-            Some(beside) => beside.port.gossip(),
+            Some(extra_group) => extra_group.port.gossip(),
         };
         let mut outboxes = Outboxes::start(&link, &config.peers, &hints, &callable, &gossip);
         let configured = Arc::new(config.peers.clone());
@@ -264,10 +271,10 @@ impl<S: StateMachine> ReplicaHandle<S> {
             gossip: gossip.clone(),
             callers: Callers::default(),
         };
-        let (port, acceptor) = match (&beside, listener) {
-            (Some(beside), _) => {
-                beside.port.open(endpoint);
-                (beside.port.clone(), None)
+        let (port, acceptor) = match (&extra_group, listener) {
+            (Some(extra_group), _) => {
+                extra_group.port.open(endpoint);
+                (extra_group.port.clone(), None)
             }
             (None, listener) => {
                 let listener = listener.expect("the first group listens");
@@ -292,7 +299,9 @@ impl<S: StateMachine> ReplicaHandle<S> {
             let task = DiskTask {
                 host: host.clone(),
                 machine,
-                group: beside.as_ref().map(|beside| beside.name.clone()),
+                group: extra_group
+                    .as_ref()
+                    .map(|extra_group| extra_group.name.clone()),
                 directory: config.directory.clone(),
                 starts_again: starts_again.clone(),
                 findings: findings.clone(),
@@ -324,7 +333,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             published_cluster: None,
             port: port.clone(),
             number,
-            followed: beside.map(|beside| Followed::new(beside.cluster)),
+            followed: extra_group.map(|extra_group| Followed::new(extra_group.cluster)),
             host: host.clone(),
             group: config.cluster,
             directory: config.directory,
@@ -334,7 +343,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             requests: request_queue,
             disk_requests: disk_queue,
             disk_task,
-            whole: None,
+            full_snapshot: None,
             files: FileWork::default(),
             standing: standing_send,
             arrivals,

@@ -113,7 +113,7 @@ impl<S: StateMachine> Driver<S> {
         }
 
         let link = self.port.link().clone();
-        let is_alone = self.replica.raft().configuration().is_alone(link.id);
+        let is_sole_voter = self.replica.raft().configuration().is_alone(link.id);
         let (directory, reason) = (self.directory.clone(), error.clone());
         let marked = match failure {
             Failure::Contradicted(_) | Failure::Decision(StoreError::Refused(_)) => {
@@ -122,14 +122,14 @@ impl<S: StateMachine> Driver<S> {
                     link.announce_divergence().await;
                 }
                 let forgets = planted!(self.replica.settings().mutant, RefusalForgotten);
-                let refuse = move |disk: &mut dyn Disk| match forgets {
+                let mark_unusable = move |disk: &mut dyn Disk| match forgets {
                     true => Ok(()),
-                    false => exclusion::refuse(disk, &directory, &reason),
+                    false => exclusion::mark_unusable(disk, &directory, &reason),
                 };
-                self.host.blocking(refuse).await
+                self.host.blocking(mark_unusable).await
             }
             Failure::Storage(_) | Failure::Decision(_) => Ok(()),
-            Failure::Corrupt(_) if is_alone => {
+            Failure::Corrupt(_) if is_sole_voter => {
                 self.findings.note_corruption(&error);
                 Ok(())
             }

@@ -95,18 +95,18 @@ pub fn load(disk: &mut dyn Disk, file: FileId) -> Result<Head, ReadError> {
 
 /// Reads the raw header bytes of an open snapshot.
 pub fn load_bytes(disk: &mut dyn Disk, file: FileId) -> Result<Vec<u8>, ReadError> {
-    let there = disk.len(file)?;
+    let available = disk.len(file)?;
     let mut bytes = Vec::new();
     loop {
-        let wanted = Head::bytes(&bytes).map_err(ReadError::Corrupt)?;
+        let needed = Head::bytes(&bytes).map_err(ReadError::Corrupt)?;
         let known = bytes.len();
-        if known == wanted {
+        if known == needed {
             return Ok(bytes);
         }
-        if wanted as u64 > there {
+        if needed as u64 > available {
             return Err(ReadError::corrupt("shorter than its header"));
         }
-        bytes.resize(wanted, 0);
+        bytes.resize(needed, 0);
         read_exact_at(disk, file, known as u64, &mut bytes[known..])?;
     }
 }

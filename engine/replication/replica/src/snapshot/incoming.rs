@@ -3,7 +3,7 @@
 use super::{
     ReadError, SnapshotFile, Source, checksum_of, file_name,
     head::{self, Head},
-    own::OwnParts,
+    local_parts::OwnParts,
     publish, publish_machine_file, read, read_state, write,
 };
 use crate::{CorruptSnapshot, Mutant, SharedFiles, StateMachine, StoreError, state::State};
@@ -84,8 +84,11 @@ impl Incoming {
         stride: u64,
         own_files: Option<Arc<dyn SharedFiles>>,
     ) -> io::Result<Self> {
-        let whole = file_name(&file.meta);
-        let name = format!("{whole}-{:016x}-{:08x}.part", file.bytes, file.checksum);
+        let final_name = file_name(&file.meta);
+        let name = format!(
+            "{final_name}-{:016x}-{:08x}.part",
+            file.bytes, file.checksum
+        );
         for other in disk.list(directory)? {
             let is_known = other == name || other == machine_part_name(&name);
             if other.ends_with(".part") && !is_known {
@@ -117,16 +120,16 @@ impl Incoming {
             Err(ReadError::Disk(error)) => return Err(error),
             Err(ReadError::Corrupt(_)) => return disk.set_len(self.handle, 0),
         };
-        let there = disk.len(self.handle)?.min(self.file.bytes);
-        let synced = |there: u64| there - there % self.stride;
+        let available = disk.len(self.handle)?.min(self.file.bytes);
+        let synced = |available: u64| available - available % self.stride;
         let Some(machine) = self.open_machine(disk, &head)? else {
-            self.received = synced(there);
+            self.received = synced(available);
             self.head = head[..head.len().min(self.received as usize)].to_vec();
             return disk.set_len(self.handle, self.received);
         };
         let (start, end) = (machine.range.start, machine.range.end);
         let part = disk.len(machine.handle)?.min(machine.bytes());
-        let of_state = there.saturating_sub(machine.state_at());
+        let of_state = available.saturating_sub(machine.state_at());
         let received = synced(match part < machine.bytes() {
             true => start + part,
             false => end + of_state,
@@ -196,8 +199,8 @@ impl Incoming {
     /// buffered if there is room.
     fn take(&mut self, disk: &mut dyn Disk, offset: u64, bytes: Bytes) -> io::Result<()> {
         let end = offset.checked_add(bytes.len() as u64);
-        let is_wanted = end.is_some_and(|end| end > self.received && end <= self.file.bytes);
-        if !is_wanted || (offset > self.received && self.ahead.len() >= MAX_AHEAD) {
+        let is_expected = end.is_some_and(|end| end > self.received && end <= self.file.bytes);
+        if !is_expected || (offset > self.received && self.ahead.len() >= MAX_AHEAD) {
             return Ok(());
         }
         self.ahead.insert(offset, bytes);
@@ -233,13 +236,13 @@ impl Incoming {
     /// Accumulates the snapshot header. Once complete, it shows whether the disk state machine's file follows.
     fn learn(&mut self, disk: &mut dyn Disk, mut bytes: &[u8]) -> io::Result<()> {
         while !bytes.is_empty()
-            && let Ok(wanted) = Head::bytes(&self.head)
-            && self.head.len() < wanted
+            && let Ok(needed) = Head::bytes(&self.head)
+            && self.head.len() < needed
         {
-            let (now, later) = bytes.split_at(bytes.len().min(wanted - self.head.len()));
+            let (now, later) = bytes.split_at(bytes.len().min(needed - self.head.len()));
             self.head.extend(now);
             bytes = later;
-            if Head::bytes(&self.head).is_ok_and(|wanted| wanted == self.head.len())
+            if Head::bytes(&self.head).is_ok_and(|needed| needed == self.head.len())
                 && let Some(machine) = self.open_machine(disk, &self.head)?
             {
                 disk.set_len(machine.handle, 0)?;
@@ -338,12 +341,12 @@ impl Incoming {
         }
         let checksum = checksum_of(disk, machine.handle, machine.bytes())?;
         let of_head = crc32c::crc32c(&self.head);
-        let mut whole = crc32c::crc32c_combine(of_head, checksum, machine.bytes() as usize);
+        let mut combined = crc32c::crc32c_combine(of_head, checksum, machine.bytes() as usize);
         Source::new(disk, self.handle, state_at..end).pass_on(|_, chunk| {
-            whole = crc32c::crc32c_append(whole, chunk);
+            combined = crc32c::crc32c_append(combined, chunk);
             Ok(())
         })?;
-        if whole != self.file.checksum {
+        if combined != self.file.checksum {
             return Err(ReadError::corrupt("checksum does not match"));
         }
 

@@ -119,7 +119,7 @@ impl Link {
     }
 
     /// Serves an exchange.
-    pub(super) async fn hear(&self, peer: NodeId, stream: &mut Stream) -> io::Result<()> {
+    pub(super) async fn serve_exchange(&self, peer: NodeId, stream: &mut Stream) -> io::Result<()> {
         let epochs = &self.node.epochs;
         self.write_frame(stream, &epochs.seen(peer)).await?;
         let mut body = Vec::new();

@@ -1,6 +1,6 @@
 //! Reads the other members' wall clocks for the [`ClusterClock`]. Each response also has the member's data version.
 
-use super::{Link, call, meeting::own_version};
+use super::{Link, call, discovery::own_version};
 use crate::{ClusterClock, ReplicaHandle, wire::Hello};
 use holdfast_host::Stream;
 use holdfast_raft::NodeId;

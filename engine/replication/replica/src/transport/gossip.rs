@@ -71,11 +71,11 @@ impl Gossip {
     }
 
     /// Broadcasts a message to all other members. A message longer than [`MAX_GOSSIP_BYTES`] is dropped.
-    pub fn tell(&self, message: &Bytes) {
+    pub fn broadcast(&self, message: &Bytes) {
         self.send_where(message, |_| true);
     }
 
-    /// Like [`tell`](Gossip::tell), for one member.
+    /// Like [`broadcast`](Gossip::broadcast), for one member.
     pub fn send_to(&self, peer: NodeId, message: &Bytes) {
         self.send_where(message, |id| id == peer);
     }
@@ -112,7 +112,7 @@ impl Gossip {
     async fn send(self, id: NodeId, address: String, mut waiting: mpsc::Receiver<Bytes>) {
         let mut is_acknowledged = false;
         let ended = self
-            .talk(id, &address, &mut waiting, &mut is_acknowledged)
+            .run_connection(id, &address, &mut waiting, &mut is_acknowledged)
             .await;
         tracing::debug!(peer = id, ?ended, "gossip connection to peer ended");
         let delay = match (&ended, is_acknowledged) {
@@ -127,7 +127,7 @@ impl Gossip {
         }
     }
 
-    async fn talk(
+    async fn run_connection(
         &self,
         id: NodeId,
         address: &str,

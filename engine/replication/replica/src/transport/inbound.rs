@@ -2,7 +2,7 @@
 
 use super::{
     ACKNOWLEDGED, Arrival, GroupEndpoint, Link, NO_MEMBER, PeerPort, READ_AHEAD, SILENT_BYTES,
-    announce::ANNOUNCING, clocks::READING_CLOCK, files, introduction::INTRODUCING, meeting,
+    announce::ANNOUNCING, clocks::READING_CLOCK, discovery, files, introduction::INTRODUCING,
 };
 use crate::{
     Message,
@@ -40,7 +40,7 @@ pub(super) async fn receive(
             first.check_epoch(hello.from, seen).await;
         }
         if hello.group == ANNOUNCING {
-            return first.hear(hello.from, &mut stream).await;
+            return first.serve_exchange(hello.from, &mut stream).await;
         }
         if hello.group == READING_CLOCK {
             return first.send_time(&mut stream).await;
@@ -61,7 +61,7 @@ pub(super) async fn receive(
         gossip,
         callers,
     } = &endpoint;
-    if hello.cluster == meeting::ASKING && hello.to == link.id {
+    if hello.cluster == discovery::PROBE_GROUP && hello.to == link.id {
         let mut response = link.described().encode();
         response.extend_from_slice(&link.node.report.borrow());
         return link.write(&mut stream, &response).await;
@@ -102,7 +102,7 @@ pub(super) async fn receive(
                 let _ = link.arrivals.send(Arrival::NonMember(hello.from)).await;
             }
         }
-        if is_other && hello.cluster != meeting::ASKING {
+        if is_other && hello.cluster != discovery::PROBE_GROUP {
             // A running member has a nonzero term. A new node that is waiting for this one does not.
             if hello.to == link.id
                 && link.may_be_claimed()
@@ -174,7 +174,7 @@ impl Link {
 
 fn log_rejected_caller(link: &Link, from: SocketAddr, hello: &Hello) {
     let (caller, called) = (hello.from, hello.to);
-    let why = match () {
+    let reason = match () {
         () if !link.is_meant(hello) => "it was addressed to a different node",
         () if link.is_replaced(hello) => {
             "the caller's data directory has been replaced: restart it with an empty directory, or stop it"
@@ -192,7 +192,7 @@ fn log_rejected_caller(link: &Link, from: SocketAddr, hello: &Hello) {
             "the caller belongs to another cluster, or was configured with different initial members"
         }
     };
-    tracing::warn!(%from, caller, called, initial_members = ?link.initial_members, "rejected a peer connection: {why}");
+    tracing::warn!(%from, caller, called, initial_members = ?link.initial_members, "rejected a peer connection: {reason}");
 }
 
 /// Forwards a peer's messages until the connection closes or the replica stops. When `is_over` is signaled, the write

@@ -120,8 +120,8 @@ fn a_peer_that_calls_again_has_given_the_connection_before_up() {
 
 /// A peer of an earlier version closes a connection on which it is told what it does not know.
 #[test]
-fn only_who_knows_changes_of_the_group_is_told_about_them() {
-    let ask = |from, to| {
+fn only_peers_that_support_membership_changes_are_notified_of_them() {
+    let request = |from, to| {
         Message::Raft(holdfast_raft::Message {
             from,
             to,
@@ -141,7 +141,7 @@ fn only_who_knows_changes_of_the_group_is_told_about_them() {
             let peers = BTreeMap::from([(2, listener.local_addr().to_string())]);
             let outboxes = Outboxes::start(&link, &peers, &hints, &Callable::default(), &gossip);
             // Nobody knows yet what the peer understands.
-            assert!(outboxes.send(2, ask(1, 2)));
+            assert!(outboxes.send(2, request(1, 2)));
             let (mut peer, _) = listener.accept().await.expect("a call");
             let mut body = Vec::new();
             let hello = read_hello(&mut peer, &mut body).await.expect("a hello");
@@ -152,12 +152,12 @@ fn only_who_knows_changes_of_the_group_is_told_about_them() {
                 while !matches!(arrived.recv().await, Some(Arrival::Met(2))) {}
             }
             link.host.sleep(Duration::from_millis(50)).await;
-            assert!(outboxes.send(2, ask(1, 2)));
+            assert!(outboxes.send(2, request(1, 2)));
             assert!(outboxes.send(2, message(1, 3)));
             let limit = wire::MAX_BODY_BYTES;
             let first: Message = read_frame(&mut peer, &mut body, limit).await.expect("one");
             match acknowledgement {
-                ACKNOWLEDGED => assert_eq!(first, ask(1, 2)),
+                ACKNOWLEDGED => assert_eq!(first, request(1, 2)),
                 _ => assert_eq!(first, message(1, 3)),
             }
         }
@@ -165,21 +165,21 @@ fn only_who_knows_changes_of_the_group_is_told_about_them() {
 }
 
 #[test]
-fn a_corrected_address_is_called_where_another_program_answers_at_the_old_one() {
+fn a_corrected_address_is_called_where_another_program_responds_at_the_old_one() {
     let runtime = Runtime::new().expect("a runtime");
     let (link, _arrived) = link(&runtime, LONG);
     let hints = PeerHints::default();
     let gossip = Gossip::new(&link, &hints);
     runtime.block_on(async {
         let anywhere = "127.0.0.1:0".parse().expect("an address");
-        let mut wrong = link.host.network.listen(anywhere).await.expect("listens");
+        let mut other_program = link.host.network.listen(anywhere).await.expect("listens");
         let mut right = link.host.network.listen(anywhere).await.expect("listens");
-        let peers = BTreeMap::from([(2, wrong.local_addr().to_string())]);
+        let peers = BTreeMap::from([(2, other_program.local_addr().to_string())]);
         let mut outboxes = Outboxes::start(&link, &peers, &hints, &Callable::default(), &gossip);
         outboxes.note(2, &right.local_addr().to_string());
         let host = link.host.clone();
         link.host.spawn("wrong", async move {
-            while let Ok((mut caller, _)) = wrong.accept().await {
+            while let Ok((mut caller, _)) = other_program.accept().await {
                 // A client port takes the hello for a request.
                 let _ = caller.write_all(b"HTTP/1.1 400 Bad Request\r\n\r\n").await;
                 host.sleep(Duration::from_millis(20)).await;
@@ -199,7 +199,7 @@ fn a_corrected_address_is_called_where_another_program_answers_at_the_old_one() 
 }
 
 #[test]
-fn who_joins_later_is_told_who_founded_the_group() {
+fn a_late_joiner_learns_who_founded_the_group() {
     let runtime = Runtime::new().expect("a runtime");
     let (mut link, _arrived) = link(&runtime, LONG);
     link.recovery = RecoveryId(5);
@@ -212,8 +212,8 @@ fn who_joins_later_is_told_who_founded_the_group() {
     link.standing = watch::channel(standing).1;
     runtime.block_on(async {
         let address = open(&link).await.to_string();
-        let met = meet(&link.host, 4, 1, &address).await.expect("an answer");
-        let told = Met {
+        let group_info = meet(&link.host, 4, 1, &address).await.expect("an answer");
+        let expected = Met {
             group: 7,
             founders: vec![1, 2, 3],
             recovery: RecoveryId(5),
@@ -225,7 +225,7 @@ fn who_joins_later_is_told_who_founded_the_group() {
             birth: 0,
             version: DATA_VERSION,
         };
-        assert_eq!(met, told);
+        assert_eq!(group_info, expected);
         assert!(
             meet(&link.host, 4, 3, &address).await.is_err(),
             "another node"
@@ -256,8 +256,8 @@ fn what_waits_for_a_peer_is_bounded_by_its_bytes() {
     };
     assert!(outbox.send(message(1, OUTBOX_BYTES)), "when nothing waits");
     assert!(!outbox.send(message(1, 1)));
-    let taken = waiting.try_recv().expect("it waits").wire_bytes();
-    outbox.bytes.fetch_sub(taken, Ordering::Relaxed);
+    let dequeued = waiting.try_recv().expect("it waits").wire_bytes();
+    outbox.bytes.fetch_sub(dequeued, Ordering::Relaxed);
     for _ in 0..7 {
         assert!(outbox.send(message(1, OUTBOX_BYTES / 8)));
     }
@@ -307,7 +307,7 @@ fn a_long_message_is_acknowledged_while_it_arrives() {
         loop {
             match arrived.recv().await.expect("it arrives") {
                 Arrival::Partial(2) => {}
-                Arrival::Message(whole) => break assert_eq!(whole.from(), 2),
+                Arrival::Message(complete) => break assert_eq!(complete.from(), 2),
                 _ => panic!("nothing else arrives"),
             }
         }
@@ -349,12 +349,12 @@ fn data_with_another_data_id_are_rejected() {
         ] {
             let address = open(&born(data_id)).await;
             let mut stream = call(&born(caller), address, 2).await;
-            let answer = stream.read_u8().await.expect("an answer");
-            assert_eq!(answer, expected, "{caller} calls {data_id}");
-            if answer == OTHER_GROUP {
-                let met = Met::read(&mut stream).await.expect("a group");
-                assert_eq!(met.birth, data_id);
-                assert!(!born(caller).is_related(&met));
+            let response = stream.read_u8().await.expect("an answer");
+            assert_eq!(response, expected, "{caller} calls {data_id}");
+            if response == OTHER_GROUP {
+                let group_info = Met::read(&mut stream).await.expect("a group");
+                assert_eq!(group_info.birth, data_id);
+                assert!(!born(caller).is_related(&group_info));
             }
         }
     });
@@ -363,18 +363,21 @@ fn data_with_another_data_id_are_rejected() {
 #[test]
 fn gossip_reaches_all_other_members() {
     let runtime = Runtime::new().expect("a runtime");
-    let (mut one, _arrived) = link(&runtime, LONG);
+    let (mut first, _arrived) = link(&runtime, LONG);
     let standing = Standing {
         is_upgraded: true,
         ..Standing::default()
     };
-    one.standing = watch::channel(standing).1;
+    first.standing = watch::channel(standing).1;
     runtime.block_on(async {
         let hints = PeerHints::default();
-        let own = Gossip::new(&one, &hints);
+        let own = Gossip::new(&first, &hints);
         let mut others = Vec::new();
         for id in [2, 3] {
-            let other = Link { id, ..one.clone() };
+            let other = Link {
+                id,
+                ..first.clone()
+            };
             let gossip = Gossip::new(&other, &hints);
             others.push(gossip.listen());
             let anywhere = "127.0.0.1:0".parse().expect("an address");
@@ -382,12 +385,13 @@ fn gossip_reaches_all_other_members() {
             own.meet(id, &listener.local_addr().to_string());
             let callable = Callable::default();
             callable.add(1);
-            one.host
+            first
+                .host
                 .spawn("accept", port(&other, callable, gossip).accept(listener));
         }
-        own.tell(&vec![0; MAX_GOSSIP_BYTES + 1].into());
-        for news in ["here", "gone"] {
-            own.tell(&news.into());
+        own.broadcast(&vec![0; MAX_GOSSIP_BYTES + 1].into());
+        for update in ["here", "gone"] {
+            own.broadcast(&update.into());
         }
         for other in &mut others {
             assert_eq!(other.recv().await, Ok("here".into()));
@@ -398,7 +402,7 @@ fn gossip_reaches_all_other_members() {
 
 /// A leader is accepted in an unknown data folder, because the ids that are known here may be out of date.
 #[test]
-fn an_unknown_folder_is_believed_if_it_leads_and_not_otherwise() {
+fn an_unknown_directory_is_believed_if_it_leads_and_not_otherwise() {
     use holdfast_raft::Body;
     let runtime = Runtime::new().expect("a runtime");
     let (link, mut arrived) = link(&runtime, LONG);
@@ -411,7 +415,7 @@ fn an_unknown_folder_is_believed_if_it_leads_and_not_otherwise() {
         directory_id: 60,
         ..link.clone()
     };
-    let says = |body| {
+    let message = |body| {
         Message::Raft(holdfast_raft::Message {
             from: 2,
             to: 1,
@@ -429,17 +433,17 @@ fn an_unknown_folder_is_believed_if_it_leads_and_not_otherwise() {
         let address = open(&link).await;
         for body in [Body::HeartbeatReply { round: 1 }, vote] {
             let mut stream = call(&other, address, 2).await;
-            send(&mut stream, &says(body)).await;
+            send(&mut stream, &message(body)).await;
             assert!(has_ended(&link, &mut stream).await);
-            let told = arrived.recv().await;
-            assert!(matches!(told, Some(Arrival::NonMember(2))));
+            let arrival = arrived.recv().await;
+            assert!(matches!(arrival, Some(Arrival::NonMember(2))));
         }
         let heartbeat = Body::Heartbeat {
             commit: 0,
             round: 0,
         };
         let mut stream = call(&other, address, 2).await;
-        send(&mut stream, &says(heartbeat)).await;
+        send(&mut stream, &message(heartbeat)).await;
         let called = arrived.recv().await;
         assert!(matches!(called, Some(Arrival::Called(2, 60))));
         let first = arrived.recv().await;

@@ -91,9 +91,9 @@ pub(crate) fn config(directory: &std::path::Path) -> ReplicaConfig {
 
 #[test]
 fn commands_go_on_while_the_state_is_digested() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a folder");
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-    let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
+    let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
     let (begun, has_begun) = mpsc::channel();
     let (let_go, go_on) = mpsc::channel();
     let machine = Large {
@@ -107,10 +107,10 @@ fn commands_go_on_while_the_state_is_digested() {
             // It is about to elect itself.
             host.sleep(Duration::from_millis(10)).await;
         }
-        let asked = replica.clone();
-        let (send, told) = tokio::sync::oneshot::channel();
+        let handle = replica.clone();
+        let (send, receiver) = tokio::sync::oneshot::channel();
         host.spawn("digest", async move {
-            let status = asked.status_with_digest().await.expect("it runs");
+            let status = handle.status_with_digest().await.expect("it runs");
             send.send(status.digest).expect("the test waits for it");
         });
         host.blocking(move |_| has_begun.recv_timeout(TIMEOUT).expect("it is asked for"))
@@ -119,7 +119,7 @@ fn commands_go_on_while_the_state_is_digested() {
         let (_, outcome) = proposed.await.expect("in time").expect("carried out");
         assert_eq!(outcome, Outcome::Applied("a".into()));
         let_go.send(()).expect("it waits");
-        assert!(told.await.expect("an answer").is_some());
+        assert!(receiver.await.expect("an answer").is_some());
         replica.shutdown().await;
     });
 }

@@ -204,10 +204,10 @@ fn what_was_passed_on_to_a_lost_leader_is_rejected_for_certain() {
     let read = world.replica(follower).read(now, Consistency::Linearizable);
     let read = read.expect("taken");
     // The lost leader takes something too, and nobody else will ever see it.
-    let alone = world.propose(leader, "alone ");
+    let unreplicated = world.propose(leader, "alone ");
     world.settle();
     assert!(
-        [lost, read, alone]
+        [lost, read, unreplicated]
             .iter()
             .all(|request| !world.replies.contains_key(request))
     );
@@ -222,14 +222,14 @@ fn what_was_passed_on_to_a_lost_leader_is_rejected_for_certain() {
         Some(&Err(Rejection::LeaderChanged))
     );
     assert!(Rejection::LeaderChanged.is_definite());
-    assert_eq!(world.replies.get(&alone), None, "it cannot know yet");
+    assert_eq!(world.replies.get(&unreplicated), None, "it cannot know yet");
 
     world.cut_off.clear();
     let late = world.propose(follower, "late ");
-    while !world.replies.contains_key(&late) || !world.replies.contains_key(&alone) {
+    while !world.replies.contains_key(&late) || !world.replies.contains_key(&unreplicated) {
         world.elect();
     }
-    assert_eq!(world.replies[&alone], Err(Rejection::LeaderChanged));
+    assert_eq!(world.replies[&unreplicated], Err(Rejection::LeaderChanged));
     for (id, replica) in &world.replicas {
         let applied = replica.state().machine().0.concat();
         assert_eq!(applied, b"early late ", "replica {id}");
@@ -237,7 +237,7 @@ fn what_was_passed_on_to_a_lost_leader_is_rejected_for_certain() {
 }
 
 #[test]
-fn what_a_deposed_leader_had_replicated_is_answered_with_its_outcome() {
+fn what_a_deposed_leader_had_replicated_returns_its_outcome() {
     let mut world = World::new();
     let leader = world.elect();
     let follower = leader % 3 + 1;
@@ -273,7 +273,7 @@ fn what_a_deposed_leader_had_replicated_is_answered_with_its_outcome() {
 }
 
 #[test]
-fn a_member_that_is_removed_and_added_again_is_asked_for_its_folder_id() {
+fn a_member_that_is_removed_and_added_again_is_queried_for_its_directory_id() {
     let mut world = World::new();
     for replica in world.replicas.values_mut() {
         for node in 1..=3 {
@@ -294,23 +294,37 @@ fn a_member_that_is_removed_and_added_again_is_asked_for_its_folder_id() {
         run(world);
     };
     // A new leader forgets the ids that it has heard, and asks again.
-    world.replica(leader).handle_folder(leader, 10 + leader);
+    world
+        .replica(leader)
+        .handle_directory_id(leader, 10 + leader);
     run(&mut world);
     for member in 1..=3 {
-        world.replica(leader).handle_folder(member, 10 + member);
+        world
+            .replica(leader)
+            .handle_directory_id(member, 10 + member);
     }
     run(&mut world);
 
     change(&mut world, GroupCommand::Remove { node });
-    world.replica(leader).unasked_folders();
+    world.replica(leader).directory_ids_to_request();
     let address = "127.0.0.1:1".to_owned();
     change(&mut world, GroupCommand::Add { node, address });
-    assert!(world.replica(leader).unasked_folders().contains(&node));
+    assert!(
+        world
+            .replica(leader)
+            .directory_ids_to_request()
+            .contains(&node)
+    );
     // The first response may be lost, or dropped by an admission.
     run(&mut world);
-    assert!(world.replica(leader).unasked_folders().contains(&node));
+    assert!(
+        world
+            .replica(leader)
+            .directory_ids_to_request()
+            .contains(&node)
+    );
 
-    world.replica(leader).handle_folder(node, 10 + node);
+    world.replica(leader).handle_directory_id(node, 10 + node);
     run(&mut world);
     assert!(world.replica(leader).state().group().is_voter(node));
 }

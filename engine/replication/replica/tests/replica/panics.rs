@@ -66,7 +66,10 @@ impl DiskMachine for Text {
         _: UnixTime,
         commands: &[DiskCommand],
     ) -> Result<Vec<Bytes>, DiskMachineError> {
-        Ok(commands.iter().map(|one| self.push(&one.payload)).collect())
+        Ok(commands
+            .iter()
+            .map(|command| self.push(&command.payload))
+            .collect())
     }
 
     fn replace(&mut self, _: &mut dyn Disk, _: UnixTime, _: &Path) -> Result<(), DiskMachineError> {

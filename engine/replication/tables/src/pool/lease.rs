@@ -6,15 +6,15 @@ use std::time::Duration;
 
 /// A lease held by this worker. The holder measures it on its own monotonic clock, starting before its request. A
 /// contender starts measuring later and waits 25% longer, so clocks may drift and need not be synchronized.
-pub(super) struct Held {
+pub(super) struct ActiveLease {
     pub epoch: u64,
     since: Moment,
     length: Duration,
 }
 
-impl Held {
+impl ActiveLease {
     pub fn new(epoch: u64, requested_at: Moment, length: Duration) -> Self {
-        Held {
+        ActiveLease {
             epoch,
             since: requested_at,
             length,
@@ -66,10 +66,10 @@ impl Contender {
 
     /// Returns the delay before the next check.
     pub fn next_check_delay(&self, now: Moment, settings: &PoolSettings) -> Duration {
-        let whole = expiry_timeout(settings);
-        self.seen.map_or(whole, |(_, since, _)| {
-            let left = since.saturating_add(whole).since(now);
-            if left.is_zero() { whole } else { left }
+        let timeout = expiry_timeout(settings);
+        self.seen.map_or(timeout, |(_, since, _)| {
+            let left = since.saturating_add(timeout).since(now);
+            if left.is_zero() { timeout } else { left }
         })
     }
 }
@@ -87,7 +87,7 @@ mod tests {
         let settings = PoolSettings::default();
         let second = Duration::from_secs(1);
         let start = Moment::from_nanos(1_000_000_000_000);
-        let mut held = Held::new(1, start, settings.lease);
+        let mut lease = ActiveLease::new(1, start, settings.lease);
         let mut contender = Contender::default();
         let mut view = LeaseView {
             holder: 7,
@@ -98,14 +98,14 @@ mod tests {
         // Seen as soon as it is there.
         contender.observe(start, wall, view);
         let renewed = start.saturating_add(second);
-        held.renewed(renewed);
+        lease.renewed(renewed);
         view.renewals = 1;
         contender.observe(renewed, wall, view);
         for tenths in 0..60 {
             let now = renewed.saturating_add(second / 10 * tenths);
             contender.observe(now, wall, view);
             let may = contender.may_take((now, wall), &settings);
-            assert!(!(held.holds(now) && may), "both at {tenths}");
+            assert!(!(lease.holds(now) && may), "both at {tenths}");
         }
         let late = renewed.saturating_add(settings.lease * 2);
         assert!(contender.may_take((late, wall), &settings));

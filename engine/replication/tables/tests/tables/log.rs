@@ -120,7 +120,7 @@ fn commands_are_all_or_nothing_and_the_index_is_with_them() {
             let world = host.clone();
             host.blocking(move |disk| {
                 let mut tables = open(disk, &world, "a.db");
-                let refused = postcard::to_stdvec(&TooMany(3)).expect("it encodes");
+                let rejection = postcard::to_stdvec(&TooMany(3)).expect("it encodes");
                 let replies = apply(
                     &mut tables,
                     disk,
@@ -132,8 +132,8 @@ fn commands_are_all_or_nothing_and_the_index_is_with_them() {
                     ],
                 );
                 assert_eq!(replies[0], done(1));
-                assert_eq!(replies[1], Reply::Refused(refused));
-                assert!(matches!(&replies[2], Reply::Failed(why) if why.contains("CHECK")));
+                assert_eq!(replies[1], Reply::Refused(rejection));
+                assert!(matches!(&replies[2], Reply::Failed(reason) if reason.contains("CHECK")));
                 assert_eq!(replies[3], done(2));
                 let garbage = DiskCommand {
                     index: 9,
@@ -204,7 +204,7 @@ fn the_same_request_has_one_effect() {
 }
 
 #[test]
-fn replicas_have_equal_content_however_commands_were_batched_and_a_copy_takes_a_place() {
+fn replicas_have_equal_content_however_commands_were_batched_and_a_copy_replaces_one() {
     run(|host| {
         Box::pin(async move {
             let world = host.clone();
@@ -216,25 +216,30 @@ fn replicas_have_equal_content_however_commands_were_batched_and_a_copy_takes_a_
                         _ => command(index, &add(&format!("w{}", index % 7)), None),
                     })
                     .collect();
-                let (mut one, mut other) = (open(disk, &world, "a.db"), open(disk, &world, "b.db"));
-                apply(&mut one, disk, &commands);
+                let (mut first, mut other) =
+                    (open(disk, &world, "a.db"), open(disk, &world, "b.db"));
+                apply(&mut first, disk, &commands);
                 for batch in commands[..40].chunks(3) {
                     apply(&mut other, disk, batch);
                 }
                 let hash = |tables: &mut Tables, disk: &mut dyn Disk| {
                     tables.content_hash(disk, NOW).expect("it reads")
                 };
-                assert_ne!(hash(&mut one, disk), hash(&mut other, disk), "it is behind");
-                one.copy_to(disk, NOW, Path::new("copy")).expect("a copy");
+                assert_ne!(
+                    hash(&mut first, disk),
+                    hash(&mut other, disk),
+                    "it is behind"
+                );
+                first.copy_to(disk, NOW, Path::new("copy")).expect("a copy");
                 other
                     .replace(disk, NOW, Path::new("copy"))
                     .expect("it fits");
-                assert_eq!(other.applied(), one.applied());
-                assert_eq!(hash(&mut one, disk), hash(&mut other, disk));
+                assert_eq!(other.applied(), first.applied());
+                assert_eq!(hash(&mut first, disk), hash(&mut other, disk));
                 let next = command(60, &add("z"), None);
-                apply(&mut one, disk, std::slice::from_ref(&next));
+                apply(&mut first, disk, std::slice::from_ref(&next));
                 apply(&mut other, disk, &[next]);
-                assert_eq!(hash(&mut one, disk), hash(&mut other, disk));
+                assert_eq!(hash(&mut first, disk), hash(&mut other, disk));
                 assert!(
                     !disk
                         .list(Path::new(""))
@@ -248,15 +253,15 @@ fn replicas_have_equal_content_however_commands_were_batched_and_a_copy_takes_a_
 }
 
 /// Two holders, one after the other, and what the first says of a row of the outbox when the second has the lease.
-fn told_late(mutant: Option<Mutant>) -> Vec<Reply> {
+fn settle_late(mutant: Option<Mutant>) -> Vec<Reply> {
     let replies = Arc::new(Mutex::new(Vec::new()));
-    let told = replies.clone();
+    let recorded = replies.clone();
     run(|host| {
         Box::pin(async move {
-            let (same, seen) = (host.clone(), told.clone());
+            let (same, seen) = (host.clone(), recorded.clone());
             let work = move |disk: &mut dyn Disk| {
                 let mut tables = open_with(disk, &same, "tables.db", mutant);
-                let say = Command::Say(vec![("lane".into(), "word".into())]);
+                let say_command = Command::Say(vec![("lane".into(), "word".into())]);
                 let service = "tally";
                 let settle = |epoch, attempt| Call::Settle {
                     service,
@@ -269,7 +274,7 @@ fn told_late(mutant: Option<Mutant>) -> Vec<Reply> {
                     seen,
                 };
                 let entries = [
-                    command(1, &say, None),
+                    command(1, &say_command, None),
                     entry(2, &acquire(7, (0, 0, 0))),
                     entry(3, &Call::Renew { service, epoch: 1 }),
                     // It has renewed since: whoever has not seen that waits.
@@ -292,7 +297,7 @@ fn told_late(mutant: Option<Mutant>) -> Vec<Reply> {
 #[test]
 fn a_holder_of_an_older_lease_is_fenced() {
     use Reply::{Fenced, Leased, Settled};
-    let replies = told_late(None);
+    let replies = settle_late(None);
     let expected = [
         done(1),
         Leased { epoch: 1 },
@@ -305,5 +310,5 @@ fn a_holder_of_an_older_lease_is_fenced() {
         Settled,
     ];
     assert_eq!(replies, expected);
-    assert_eq!(told_late(Some(Mutant::Unfenced))[5], Settled, "planted");
+    assert_eq!(settle_late(Some(Mutant::Unfenced))[5], Settled, "planted");
 }

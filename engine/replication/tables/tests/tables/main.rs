@@ -141,7 +141,7 @@ pub(crate) fn run(test: impl FnOnce(Host) -> BoxFuture<'static, ()>) {
         .enable_all()
         .build()
         .expect("a runtime");
-    let folder = tempfile::tempdir().expect("a folder");
-    let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
+    let directory = tempfile::tempdir().expect("a folder");
+    let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
     runtime.block_on(test(host));
 }

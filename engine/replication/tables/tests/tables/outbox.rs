@@ -115,7 +115,7 @@ async fn try_start(
 
 /// Says words; some only at the third attempt, some never.
 struct Mouth {
-    said: Mutex<BTreeMap<String, u32>>,
+    attempts: Mutex<BTreeMap<String, u32>>,
 }
 
 impl Performer for Mouth {
@@ -126,7 +126,7 @@ impl Performer for Mouth {
     fn perform(&self, effect: Effect) -> BoxFuture<'static, End> {
         let word: String = postcard::from_bytes(&effect.payload).expect("as enqueued");
         *self
-            .said
+            .attempts
             .lock()
             .expect("nobody panics")
             .entry(word.clone())
@@ -179,7 +179,7 @@ fn everything_is_performed_once_in_effect_and_what_cannot_be_is_a_dead_letter() 
         Box::pin(async move {
             let (replica, tables) = start(&host).await;
             let mouth = Arc::new(Mouth {
-                said: Mutex::default(),
+                attempts: Mutex::default(),
             });
             let pool = Pool::start(&host, tables.clone(), mouth.clone(), settings());
             let mut words: Vec<(String, String)> = (0..300)
@@ -188,12 +188,12 @@ fn everything_is_performed_once_in_effect_and_what_cannot_be_is_a_dead_letter() 
             for odd in ["slow", "never", "impossible"] {
                 words.push(("odd".into(), odd.into()));
             }
-            let said = tables.propose::<Tally>(None, &Command::Say(words)).await;
-            assert_eq!(said.expect("it is proposed").outcome, Ok(303));
+            let output = tables.propose::<Tally>(None, &Command::Say(words)).await;
+            assert_eq!(output.expect("it is proposed").outcome, Ok(303));
             settled(&host, &tables).await;
-            let (said, attempts, unsaid) = tables
+            let (output, attempts, unsaid) = tables
                 .read(Consistency::Linearizable, |reader| {
-                    let said: i64 = reader.one("SELECT count(*) FROM said", [], |r| r.get(0))?;
+                    let output: i64 = reader.one("SELECT count(*) FROM said", [], |r| r.get(0))?;
                     let attempts: i64 =
                         reader.one("SELECT attempts FROM said WHERE word = 'slow'", [], |r| {
                             r.get(0)
@@ -202,18 +202,18 @@ fn everything_is_performed_once_in_effect_and_what_cannot_be_is_a_dead_letter() 
                         reader.all("SELECT word, reason FROM unsaid ORDER BY word", [], |r| {
                             Ok((r.get(0)?, r.get(1)?))
                         })?;
-                    Ok((said, attempts, unsaid))
+                    Ok((output, attempts, unsaid))
                 })
                 .await
                 .expect("it reads");
-            assert_eq!((said, attempts), (301, 2));
-            let owned = |word: &str, why: &str| (word.to_owned(), why.to_owned());
+            assert_eq!((output, attempts), (301, 2));
+            let owned = |word: &str, reason: &str| (word.to_owned(), reason.to_owned());
             let expected = [
                 owned("impossible", "no such word"),
                 owned("never", "not yet"),
             ];
             assert_eq!(unsaid, expected);
-            let tried = mouth.said.lock().expect("nobody panics").clone();
+            let tried = mouth.attempts.lock().expect("nobody panics").clone();
             assert_eq!(tried["never"], holdfast_tables::MAX_ATTEMPTS);
             assert_eq!(tried["w0"], 1, "nothing disturbed it");
             drop(pool);
@@ -223,30 +223,33 @@ fn everything_is_performed_once_in_effect_and_what_cannot_be_is_a_dead_letter() 
 }
 
 #[test]
-fn a_restart_goes_on_and_lost_tables_are_told() {
+fn a_restart_goes_on_and_lost_tables_are_reported() {
     run(|host| {
         Box::pin(async move {
             let (replica, tables) = start(&host).await;
             for number in 0..40 {
                 let words = vec![("lane".to_owned(), format!("w{number}"))];
-                let said = tables.propose::<Tally>(None, &Command::Say(words)).await;
-                said.expect("it is proposed").outcome.expect("not refused");
+                let output = tables.propose::<Tally>(None, &Command::Say(words)).await;
+                output
+                    .expect("it is proposed")
+                    .outcome
+                    .expect("not refused");
             }
             let status = replica.status().await.expect("it runs");
             assert!(status.snapshot_index >= 16, "{status:?}");
             replica.shutdown().await;
             let (replica, tables) = start(&host).await;
             let mouth = Arc::new(Mouth {
-                said: Mutex::default(),
+                attempts: Mutex::default(),
             });
             let pool = Pool::start(&host, tables.clone(), mouth.clone(), settings());
             settled(&host, &tables).await;
-            let said = tables.read(Consistency::Linearizable, |reader| {
+            let output = tables.read(Consistency::Linearizable, |reader| {
                 reader.one("SELECT count(DISTINCT word) FROM said", [], |row| {
                     row.get::<_, i64>(0)
                 })
             });
-            assert_eq!(said.await.expect("it reads"), 40_i64);
+            assert_eq!(output.await.expect("it reads"), 40_i64);
             drop(pool);
             replica.shutdown().await;
             // The log has been cut since: without the database nothing here could bring the first words back.
@@ -257,11 +260,11 @@ fn a_restart_goes_on_and_lost_tables_are_told() {
                 }
             })
             .await;
-            let (refused, _) = try_start(&host).await;
-            let refused = refused.map(drop).expect_err("the tables are lost");
+            let (rejected, _) = try_start(&host).await;
+            let rejected = rejected.map(drop).expect_err("the tables are lost");
             assert!(
-                refused.to_string().contains("missing or older"),
-                "{refused}"
+                rejected.to_string().contains("missing or older"),
+                "{rejected}"
             );
         })
     });

@@ -9,7 +9,7 @@ fn a_service_is_used_once_all_members_have_a_program_that_knows_it() {
     run(|host| {
         Box::pin(async move {
             let (replica, tables) = start(&host).await;
-            let beside = |version: u32| -> TablesHandle {
+            let with_peer_version = |version: u32| -> TablesHandle {
                 let tables = tables.clone();
                 tables.asking(Arc::new(move || Box::pin(async move { version })))
             };
@@ -17,14 +17,26 @@ fn a_service_is_used_once_all_members_have_a_program_that_knows_it() {
                 let word = Command::Add("word".to_owned());
                 tables.propose::<Tally>(None, &word).await
             };
-            let refused = add(beside(3)).await;
+            let rejected = add(with_peer_version(3)).await;
             assert!(
-                matches!(refused, Err(CallError::NotUpgraded)),
-                "{refused:?}"
+                matches!(rejected, Err(CallError::NotUpgraded)),
+                "{rejected:?}"
             );
-            assert_eq!(add(beside(4)).await.expect("it is proposed").outcome, Ok(1));
+            assert_eq!(
+                add(with_peer_version(4))
+                    .await
+                    .expect("it is proposed")
+                    .outcome,
+                Ok(1)
+            );
             // Nobody answers a node that starts again. The tables show that all had such a program.
-            assert_eq!(add(beside(0)).await.expect("it is proposed").outcome, Ok(2));
+            assert_eq!(
+                add(with_peer_version(0))
+                    .await
+                    .expect("it is proposed")
+                    .outcome,
+                Ok(2)
+            );
             replica.shutdown().await;
         })
     });

@@ -3,7 +3,7 @@
 use super::{EmptyRequest, Parts, READ_ERRORS, READS, WRITE_ERRORS, WRITES, after_write, check_id};
 use crate::{Account, Importer, account::Directory, importer::table_options, text::key};
 use holdfast_api::{
-    Answer, Consistency, HandlerResult, Problem, RequestContext, operations,
+    Consistency, HandlerResult, Problem, RequestContext, TypedResponse, operations,
     page::Page,
     show::columns,
     table::{Operation, Reply},
@@ -92,7 +92,8 @@ pub(super) fn account_number(field: &str, number: Option<&str>) -> Result<Option
     let start = Vec::from_iter(number.bytes().take(4).map(|byte| byte.is_ascii_digit()));
     if start == [false, false, true, true] && number.len() >= 15 {
         let iban = holdfast_money::iban(&number);
-        return (iban.map(Some)).map_err(|why| Problem::bad_request(format!("`{field}`: {why}")));
+        return (iban.map(Some))
+            .map_err(|reason| Problem::bad_request(format!("`{field}`: {reason}")));
     }
     if !number.is_ascii() || number.len() > MAX_NUMBER || key(&number).is_empty() {
         let detail = format!("`{field}` must be 1 to {MAX_NUMBER} ASCII letters and digits");
@@ -110,13 +111,13 @@ async fn all(
         Directory::read(tables, &participants)
     });
     let mut accounts = directory.await?.accounts;
-    accounts.sort_by(|one, other| one.id.cmp(&other.id));
+    accounts.sort_by(|left, other| left.id.cmp(&other.id));
     Ok(accounts.into_iter().map(BankAccount::of).collect())
 }
 
 async fn list(context: RequestContext<'_>, _: EmptyRequest) -> HandlerResult<Page<BankAccount>> {
     let accounts = all(&context, Consistency::Linearizable).await?;
-    Ok(Page::answer((accounts, None)))
+    Ok(Page::response((accounts, None)))
 }
 
 async fn set(context: RequestContext<'_>, request: BankAccount) -> HandlerResult<BankAccount> {
@@ -137,14 +138,14 @@ async fn set(context: RequestContext<'_>, request: BankAccount) -> HandlerResult
         .into_iter()
         .find(|account| account.id == request.id);
     // A participant may have renamed the account since.
-    Ok(Answer::from(account.unwrap_or(request)).replayed(is_replayed))
+    Ok(TypedResponse::from(account.unwrap_or(request)).replayed(is_replayed))
 }
 
 operations! {
     /// Lists the bank accounts.
     Accounts: EmptyRequest => Page<BankAccount>, at "/v1/bank/accounts", by list,
         Operation::read::<Self>("bankAccounts", READS, "List bank accounts", "All accounts.")
-            .refusing(READ_ERRORS)
+            .with_errors(READ_ERRORS)
             .verb("accounts", &[]),
         header: "ID\tCURRENCY\tNUMBER",
         show: |page| columns(&page.items, &["id", "currency", "number"]);
@@ -158,7 +159,7 @@ operations! {
             "Add a bank account, or save the layout of its CSV files",
             Reply::json::<BankAccount>("The account."),
         )
-        .refusing(WRITE_ERRORS)
+        .with_errors(WRITE_ERRORS)
         .with_body::<Self>("The fields to set.")
         .verb("set-account", &[]);
 }

@@ -121,12 +121,13 @@ pub async fn read_statements(
 async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let mut query = Query::parse(call.head.uri.query())?;
     let account = query.text("account")?;
-    let given = holdfast_tabular::Options::parse(|name| query.text(name), Problem::bad_request)?;
+    let overrides =
+        holdfast_tabular::Options::parse(|name| query.text(name), Problem::bad_request)?;
     query.finish()?;
 
     let (backend, bank) = (call.backend, &Parts::of(call.parts).bank);
     let mut options = bank.options(backend, account.clone()).await?;
-    let values = options.table.values().into_iter().chain(given.values());
+    let values = options.table.values().into_iter().chain(overrides.values());
     let layout = values.filter_map(|(name, value)| Some((name.to_owned(), value?)));
     options.table = table_options(&BTreeMap::from_iter(layout))?;
 
@@ -137,8 +138,8 @@ async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         .await?;
     let files = read_statements(&mut call, bytes, options).await?;
     if files.iter().all(|file| file.format != Format::Csv) {
-        let names = given.values().map(|(name, _)| name);
-        let rejected = given.reject(&names, "a statement that is not a table");
+        let names = overrides.values().map(|(name, _)| name);
+        let rejected = overrides.reject(&names, "a statement that is not a table");
         rejected.map_err(|error| Problem::bad_request(error.to_string()))?;
     }
 

@@ -3,8 +3,8 @@
 use super::{Parts, READ_ERRORS, READS, WRITE_ERRORS, WRITES, after_write, parse_amount};
 use crate::{Filter, Operation as Change, Row, State, Target, command::Split, find, lines, row};
 use holdfast_api::{
-    Answer, Consistency, HandlerResult, Problem, ProblemKind, RequestContext, Typed, list_request,
-    operations,
+    Consistency, HandlerResult, Problem, ProblemKind, RequestContext, Typed, TypedResponse,
+    list_request, operations,
     page::{Page, Position},
     table::{Operation, Reply},
 };
@@ -226,16 +226,16 @@ async fn list(
         rows.iter().map(convert).collect()
     };
     let (found, next) = context
-        .list(&request.list(), PAGE, read, |(place, _)| After(*place))
+        .list(&request.list(), PAGE, read, |(row_id, _)| After(*row_id))
         .await?;
     let lines = found.into_iter().map(|(_, line)| line);
-    Ok(Page::answer((lines.collect(), next)))
+    Ok(Page::response((lines.collect(), next)))
 }
 
 async fn read_line(context: &RequestContext<'_>, id: &str) -> Result<BookLine, Problem> {
-    let wanted = id.to_owned();
+    let line_id = id.to_owned();
     let found = (context.backend).read_tables(Consistency::Linearizable, move |tables| {
-        let row = find(tables, &wanted)?;
+        let row = find(tables, &line_id)?;
         row.map(|row| BookLine::of(tables, &row)).transpose()
     });
     let missing = || Problem::new(ProblemKind::NotFound, format!("bank line `{id}` not found"));
@@ -251,11 +251,11 @@ async fn change(context: RequestContext<'_>, change: Change) -> HandlerResult<Bo
     let importer = bank.importer(context.backend, context.caller()).await?;
     let (results, is_replayed) = importer.propose(change).await?;
 
-    let place = results[0].place;
+    let row_id = results[0].place;
     let line = (context.backend).read_tables(Consistency::Stale, move |tables| {
-        BookLine::of(tables, &row(tables, place)?)
+        BookLine::of(tables, &row(tables, row_id)?)
     });
-    Ok(Answer::from(line.await.map_err(after_write)?).replayed(is_replayed))
+    Ok(TypedResponse::from(line.await.map_err(after_write)?).replayed(is_replayed))
 }
 
 async fn assign(
@@ -330,14 +330,14 @@ async fn split(context: RequestContext<'_>, request: BookAssignRequest) -> Handl
 
 const fn changing<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
     let reply = Reply::json::<BookLine>("The line.");
-    Operation::change::<T>(Method::POST, id, WRITES, summary, reply).refusing(WRITE_ERRORS)
+    Operation::change::<T>(Method::POST, id, WRITES, summary, reply).with_errors(WRITE_ERRORS)
 }
 
 operations! {
     /// Lists lines.
     Lines: BookLinesRequest => Page<BookLine>, at "/v1/bank/lines", by list,
         Operation::read::<Self>("bankLines", READS, "List the bank lines that wait for review", "A page of lines, oldest first.")
-            .refusing(READ_ERRORS)
+            .with_errors(READ_ERRORS)
             .verb("lines", &[]),
         header: "ID  ACCOUNT  DATE  AMOUNT  PARTY  TEXT",
         show: |page| page.items.iter().map(BookLine::show).collect();
@@ -345,7 +345,7 @@ operations! {
     /// Reads a line.
     GetLine: BookLineName => BookLine, at "/v1/bank/lines/{line}", by get,
         Operation::read::<Self>("bankLine", READS, "Show a bank line", "The line.")
-            .refusing(READ_ERRORS)
+            .with_errors(READ_ERRORS)
             .verb("line", &[]),
         show: BookLine::show;
 

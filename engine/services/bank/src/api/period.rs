@@ -61,7 +61,7 @@ fn waiting_lines(
                FROM bank_lines INDEXED BY bank_lines_by_state
                WHERE state IN (0, 1, 2) AND account = ?1 AND day <= ?2 ORDER BY day, place LIMIT ?3";
     let lines: Vec<(String, String, i64, i64)> =
-        tables.all(sql, [account.place, last_day, MAX_LINES as i64], |row| {
+        tables.all(sql, [account.row_id, last_day, MAX_LINES as i64], |row| {
             row.try_into()
         })?;
     let omitted = lines
@@ -90,7 +90,7 @@ fn missing_statement(
     last_day: i64,
 ) -> Result<Option<String>, SqlError> {
     let sql = "SELECT max(day) FROM bank_lines WHERE account = ?1 AND is_booked";
-    let last_line: Option<i64> = tables.one(sql, [account.place], |row| row.get(0))?;
+    let last_line: Option<i64> = tables.one(sql, [account.row_id], |row| row.get(0))?;
     let last_balance = account.totals.closing.map(|closing| closing.date.number());
 
     let name = &account.id;

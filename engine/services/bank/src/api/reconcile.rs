@@ -96,7 +96,7 @@ fn summarise(tables: Reader<'_>, account: Account) -> Result<Summary, SqlError> 
     let sql = "SELECT ifnull(-sum(amount * is_booked), 0), count(*), ifnull(sum(state = 2), 0)
                FROM bank_lines INDEXED BY bank_lines_by_state WHERE state IN (0, 1, 2) AND account = ?1";
     let (suspense, open_lines, possible_duplicates) =
-        tables.one(sql, [account.place], |row| row.try_into())?;
+        tables.one(sql, [account.row_id], |row| row.try_into())?;
     Ok(Summary {
         account,
         totals,
@@ -270,7 +270,7 @@ operations! {
             "Compare the ledger with statements, invoices and payouts; the command fails if they differ",
             "The comparison.",
         )
-        .refusing(READ_ERRORS)
+        .with_errors(READ_ERRORS)
         .verb("reconcile", &[]),
         show: BankReconciliation::show,
         fault: |reply| (!reply.agrees).then(|| "the books do not agree".to_owned());

@@ -12,7 +12,7 @@ use crate::{
     text::key,
 };
 use holdfast_api::{
-    Answer, Consistency, HandlerResult, Problem, RequestContext, operations,
+    Consistency, HandlerResult, Problem, RequestContext, TypedResponse, operations,
     page::Page,
     show::columns,
     table::{Operation, Reply},
@@ -99,7 +99,7 @@ impl BankRule {
         let amount = (self.amount.as_ref()).map(|amount| parse_amount("amount", amount, currency));
         let amount = amount.transpose()?;
         let both = amount.map(Direction::of).zip(self.direction);
-        if both.is_some_and(|(implied, given)| implied != given) {
+        if both.is_some_and(|(implied, explicit)| implied != explicit) {
             let detail = "`amount` contradicts `direction`: the amount of a debit is negative";
             return Err(Problem::bad_request(detail));
         }
@@ -119,7 +119,7 @@ impl BankRule {
 async fn list(context: RequestContext<'_>, _: EmptyRequest) -> HandlerResult<Page<BankRule>> {
     let rules = (context.backend).read_tables(Consistency::Linearizable, rules::all);
     let rules = rules.await?.into_iter().map(BankRule::of);
-    Ok(Page::answer((rules.collect(), None)))
+    Ok(Page::response((rules.collect(), None)))
 }
 
 /// Returns the currency that all bank accounts have.
@@ -147,7 +147,7 @@ async fn change(context: &RequestContext<'_>, command: RuleCommand) -> Result<bo
         .tables
         .propose::<Rules>(context.caller(), &command)
         .await;
-    let proposed = proposed.map_err(|error| backend.not_carried_out(error))?;
+    let proposed = proposed.map_err(|error| backend.not_applied(error))?;
     proposed.outcome?;
 
     // A retry gets here too, and so completes what a failure has interrupted.
@@ -196,19 +196,19 @@ async fn set(context: RequestContext<'_>, request: BankRule) -> HandlerResult<Ba
     parts.open(&rule.ledger_account, currency).await?;
 
     let is_replayed = change(&context, RuleCommand::Set(rule.clone())).await?;
-    Ok(Answer::from(BankRule::of(rule)).replayed(is_replayed))
+    Ok(TypedResponse::from(BankRule::of(rule)).replayed(is_replayed))
 }
 
 async fn delete(context: RequestContext<'_>, request: BankRuleName) -> HandlerResult<()> {
     let is_replayed = change(&context, RuleCommand::Delete(request.id)).await?;
-    Ok(Answer::from(()).replayed(is_replayed))
+    Ok(TypedResponse::from(()).replayed(is_replayed))
 }
 
 operations! {
     /// Lists the rules.
     ListRules: EmptyRequest => Page<BankRule>, at "/v1/bank/rules", by list,
         Operation::read::<Self>("bankRules", READS, "List the rules for recurring bank lines", "All rules.")
-            .refusing(READ_ERRORS)
+            .with_errors(READ_ERRORS)
             .verb("rules", &[]),
         header: "ID\tLEDGER ACCOUNT\tCURRENCY\tNAME\tOTHER ACCOUNT\tTEXT\tDIRECTION\tAMOUNT",
         show: |page| columns(&page.items, &["id", "ledger_account", "currency", "name", "other_account", "text", "direction", "amount"]);
@@ -222,7 +222,7 @@ operations! {
             "Create or replace a rule that assigns waiting and future bank lines to a ledger account",
             Reply::json::<BankRule>("The rule."),
         )
-        .refusing(WRITE_ERRORS)
+        .with_errors(WRITE_ERRORS)
         .with_body::<Self>("The ledger account and the conditions.")
         .verb("set-rule", &[]);
 
@@ -235,7 +235,7 @@ operations! {
             "Delete a rule; the lines that it has matched stay matched",
             Reply::nothing("The rule was deleted."),
         )
-        .refusing(WRITE_ERRORS)
+        .with_errors(WRITE_ERRORS)
         .verb("delete-rule", &[]),
         show: |()| "deleted\n".to_owned();
 }

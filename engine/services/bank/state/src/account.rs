@@ -43,7 +43,7 @@ pub struct Account {
     /// The row id, or 0 until the account is stored.
     #[serde(skip)]
     #[doc(hidden)]
-    pub place: i64,
+    pub row_id: i64,
     /// The id, which also names its ledger accounts.
     pub id: String,
     /// The participant that has defined the account, or empty.
@@ -96,7 +96,7 @@ impl Account {
     #[doc(hidden)]
     pub fn new(id: String, number: Option<String>, currency: Currency) -> Account {
         Account {
-            place: 0,
+            row_id: 0,
             id,
             owner: String::new(),
             number,
@@ -131,12 +131,12 @@ impl Account {
     #[doc(hidden)]
     pub fn save(&mut self, change: &Change<'_>) -> Result<(), SqlError> {
         let body = json(self);
-        if self.place == 0 {
+        if self.row_id == 0 {
             let sql = "INSERT INTO bank_accounts (id, owner, body) VALUES (?1, ?2, ?3)";
-            self.place = change.insert(sql, [&self.id, &self.owner, &body])?;
+            self.row_id = change.insert(sql, [&self.id, &self.owner, &body])?;
         } else {
             let sql = "UPDATE bank_accounts SET id = ?1, owner = ?2, body = ?3 WHERE place = ?4";
-            change.execute(sql, params![self.id, self.owner, body, self.place])?;
+            change.execute(sql, params![self.id, self.owner, body, self.row_id])?;
         }
         Ok(())
     }
@@ -146,7 +146,7 @@ impl Account {
     pub fn sum(&self, tables: Reader<'_>, first: i64, last: i64) -> Result<i64, SqlError> {
         let sql = "SELECT ifnull(sum(amount), 0) FROM bank_lines
                    WHERE account = ?1 AND is_booked AND day BETWEEN ?2 AND ?3";
-        tables.one(sql, [self.place, first, last], |row| row.get(0))
+        tables.one(sql, [self.row_id, first, last], |row| row.get(0))
     }
 
     /// Returns the totals, without the lines that are dated outside the period of the balances.
@@ -174,7 +174,7 @@ impl Totals {
 
 fn from_row(row: &holdfast_tables::Row<'_>) -> Result<Account, SqlError> {
     Ok(Account {
-        place: row.get(0)?,
+        row_id: row.get(0)?,
         ..column(row, 1)?
     })
 }
@@ -184,9 +184,9 @@ pub fn all(tables: Reader<'_>) -> Result<Vec<Account>, SqlError> {
     tables.all(sql, [], from_row)
 }
 
-pub fn at(tables: Reader<'_>, place: i64) -> Result<Account, SqlError> {
+pub fn at(tables: Reader<'_>, row_id: i64) -> Result<Account, SqlError> {
     let sql = "SELECT place, body FROM bank_accounts WHERE place = ?1";
-    tables.one(sql, [place], from_row)
+    tables.one(sql, [row_id], from_row)
 }
 
 /// Returns an account's balances with the sum of the lines between them, and the sum of the lines after them.
@@ -274,14 +274,14 @@ impl Directory {
     }
 
     /// Finds the account of a statement, which may not be stored yet.
-    pub fn resolve(&self, wanted: &AccountRef) -> Applied<Account> {
-        let currency = wanted.currency;
-        match (&wanted.id, &wanted.number) {
-            (Some(id), _) => self.resolve_id(id, wanted),
-            (None, Some(number)) => self.resolve_number(number, wanted),
+    pub fn resolve(&self, account_ref: &AccountRef) -> Applied<Account> {
+        let currency = account_ref.currency;
+        match (&account_ref.id, &account_ref.number) {
+            (Some(id), _) => self.resolve_id(id, account_ref),
+            (None, Some(number)) => self.resolve_number(number, account_ref),
             (None, None) => {
                 if let Some(number) = self.default_number() {
-                    return self.resolve_number(&number, wanted);
+                    return self.resolve_number(&number, account_ref);
                 }
                 let accounts = self.in_currency(currency);
                 match accounts[..] {
@@ -295,16 +295,16 @@ impl Directory {
         }
     }
 
-    fn resolve_id(&self, id: &str, wanted: &AccountRef) -> Applied<Account> {
+    fn resolve_id(&self, id: &str, account_ref: &AccountRef) -> Applied<Account> {
         let account = self.by_id(id);
         let account = account.ok_or_else(|| not_found(format!("bank account `{id}` not found")))?;
-        if account.currency != wanted.currency {
+        if account.currency != account_ref.currency {
             return Err(invalid(format!(
                 "the statement is in {}, but account `{id}` is in {}",
-                wanted.currency, account.currency
+                account_ref.currency, account.currency
             )));
         }
-        match (&wanted.number, &account.number) {
+        match (&account_ref.number, &account.number) {
             (Some(number), Some(own)) if !is_same_account(number, own) => Err(invalid(format!(
                 "the statement is for {number}, but account `{id}` is {own}"
             ))),
@@ -312,8 +312,8 @@ impl Directory {
         }
     }
 
-    fn resolve_number(&self, number: &str, wanted: &AccountRef) -> Applied<Account> {
-        let currency = wanted.currency;
+    fn resolve_number(&self, number: &str, account_ref: &AccountRef) -> Applied<Account> {
+        let currency = account_ref.currency;
         let accounts = self.in_currency(currency);
         if let Some(account) = accounts.iter().find(|account| account.has_number(number)) {
             return Ok((*account).clone());
@@ -329,8 +329,8 @@ impl Directory {
         // A user who has given no number that could be compared has only this account.
         let numbers = self.accounts.iter().map(|account| &account.number);
         let mut numbers = numbers.chain([&default]).flatten();
-        let has_numbers = numbers.any(|own| wanted.may_be_iban || !is_iban(own));
-        if has_numbers || wanted.must_be_known {
+        let has_numbers = numbers.any(|own| account_ref.may_be_iban || !is_iban(own));
+        if has_numbers || account_ref.must_be_known {
             return Err(invalid(format!(
                 "the statement is for account {number} in {currency}, which is not one of yours. \
                  If it is, add it with `engine bank set-account`"

@@ -31,20 +31,20 @@ pub(crate) struct Features {
 }
 
 /// Compares two optional values. Returns `None` unless both are present.
-fn agree<T: PartialEq>(one: Option<T>, other: Option<T>) -> Option<bool> {
-    Some(one? == other?)
+fn agree<T: PartialEq>(left: Option<T>, other: Option<T>) -> Option<bool> {
+    Some(left? == other?)
 }
 
 /// Returns whether all items of one list are in the other, in either direction.
-fn is_nested(one: &[String], other: &[String]) -> bool {
-    let is_in = |part: &[String], whole: &[String]| {
-        part.iter().all(|word| whole.binary_search(word).is_ok())
+fn is_nested(left: &[String], other: &[String]) -> bool {
+    let is_in = |part: &[String], superset: &[String]| {
+        part.iter().all(|word| superset.binary_search(word).is_ok())
     };
-    is_in(one, other) || is_in(other, one)
+    is_in(left, other) || is_in(other, left)
 }
 
-fn overlaps(one: &str, other: &str) -> bool {
-    one.contains(other) || other.contains(one)
+fn overlaps(left: &str, other: &str) -> bool {
+    left.contains(other) || other.contains(left)
 }
 
 impl Features {
@@ -201,9 +201,9 @@ impl Features {
 
     /// Returns whether one text contains the other, or at least all of its numbers.
     fn has_similar_text(&self, other: &Features) -> bool {
-        let has_numbers_of = |whole: &Features, part: &Features| {
+        let has_numbers_of = |superset: &Features, part: &Features| {
             let mut numbers = part.numbers().peekable();
-            numbers.peek().is_some() && numbers.all(|number| whole.text_key.contains(number))
+            numbers.peek().is_some() && numbers.all(|number| superset.text_key.contains(number))
         };
         overlaps(&self.text_key, &other.text_key)
             || has_numbers_of(self, other)
@@ -247,10 +247,10 @@ mod tests {
         }
     }
 
-    fn compare(one: &Report, other: &Report) -> Likeness {
-        let (one, other) = (Features::of(one), Features::of(other));
-        assert_eq!(one.compare(&other), other.compare(&one));
-        one.compare(&other)
+    fn compare(left: &Report, other: &Report) -> Likeness {
+        let (left, other) = (Features::of(left), Features::of(other));
+        assert_eq!(left.compare(&other), other.compare(&left));
+        left.compare(&other)
     }
 
     #[test]
@@ -295,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn balances_tell_equal_payments_of_one_day_apart() {
+    fn balances_distinguish_equal_payments_of_one_day() {
         let within = |start, before, end| Report {
             balances: Some(RunningBalances { start, before, end }),
             ..report(Mt940, "0001", "Anna", "Fee")

@@ -63,13 +63,15 @@ pub(crate) fn book_line(
     let is_counted = !matches!(row.state, State::PossibleDuplicate | State::Discarded);
     let credits = row.matched.iter().flat_map(|matched| &matched.postings);
     let credits = credits.chain(&row.split);
-    let wanted = (is_counted && !row.is_provisional()).then(|| Vec::from_iter(credits.cloned()));
-    if row.is_frozen || wanted == row.booked {
+    let desired = (is_counted && !row.is_provisional()).then(|| Vec::from_iter(credits.cloned()));
+    if row.is_frozen || desired == row.booked {
         return row.save(change);
     }
 
     let amount = row.line().amount;
-    let new = wanted.iter().flat_map(|new| postings(account, amount, new));
+    let new = desired
+        .iter()
+        .flat_map(|new| postings(account, amount, new));
     let old = row.booked.iter();
     let old = old.flat_map(|old| postings(account, amount, old));
     let postings = net(new.chain(old.map(|(name, amount)| (name, -amount))));
@@ -85,9 +87,9 @@ pub(crate) fn book_line(
         insert(change, &entry)?;
     }
 
-    let sign = i64::from(wanted.is_some()) - i64::from(row.booked.is_some());
+    let sign = i64::from(desired.is_some()) - i64::from(row.booked.is_some());
     account.totals.lines = account.totals.lines.saturating_add(sign * amount);
-    row.booked = wanted;
+    row.booked = desired;
     row.save(change)
 }
 

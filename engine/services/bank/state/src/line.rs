@@ -117,7 +117,7 @@ impl Row {
         Row {
             place: 0,
             id,
-            account: account.place,
+            account: account.row_id,
             file,
             reports: vec![report],
             state: State::Unmatched,
@@ -257,9 +257,9 @@ pub fn from_row(row: &holdfast_tables::Row<'_>) -> Result<Row, SqlError> {
 }
 
 /// Reads the line with this row id.
-pub fn row(tables: Reader<'_>, place: i64) -> Result<Row, SqlError> {
+pub fn row(tables: Reader<'_>, row_id: i64) -> Result<Row, SqlError> {
     let sql = "SELECT place, body FROM bank_lines WHERE place = ?1";
-    tables.one(sql, [place], from_row)
+    tables.one(sql, [row_id], from_row)
 }
 
 /// Finds a line by its id, in any letter case.

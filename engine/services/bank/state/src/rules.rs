@@ -141,13 +141,13 @@ impl RuleSet {
         let text = phrase(&line.text);
         // Some formats have the counterparty only in the text.
         let name = line.name.as_deref().map_or_else(|| text.clone(), phrase);
-        let has_account = |wanted: &str| {
-            (line.account.as_deref()).is_some_and(|own| is_same_account(own, wanted))
+        let has_account = |expected: &str| {
+            (line.account.as_deref()).is_some_and(|own| is_same_account(own, expected))
         };
         let matching = self.0.iter().filter(|(rule, [in_name, in_text])| {
             rule.currency == currency
                 && rule.amount.is_none_or(|amount| amount == line.amount)
-                && (rule.direction).is_none_or(|wanted| wanted == Direction::of(line.amount))
+                && (rule.direction).is_none_or(|expected| expected == Direction::of(line.amount))
                 && in_name.as_ref().is_none_or(|words| name.contains(words))
                 && in_text.as_ref().is_none_or(|words| text.contains(words))
                 && rule.other_account.as_deref().is_none_or(has_account)

@@ -52,8 +52,8 @@ pub(crate) fn is_iban(number: &str) -> bool {
 
 /// Returns whether two account numbers are the same. Either may be an IBAN, a national number, `BANK/NUMBER`, or one of
 /// these followed by a currency code, as in MT940.
-pub fn is_same_account(one: &str, other: &str) -> bool {
-    let (one, other) = (parts(one), parts(other));
+pub fn is_same_account(left: &str, other: &str) -> bool {
+    let (left, other) = (parts(left), parts(other));
     let is_inside = |(bank, number): &(String, String), (_, iban): &(String, String)| {
         let has_number =
             iban.ends_with(number) || number.len() >= DISTINCT_DIGITS && iban.contains(number);
@@ -61,7 +61,7 @@ pub fn is_same_account(one: &str, other: &str) -> bool {
         let has_bank = bank.contains(char::is_alphabetic) || iban.contains(bank);
         !number.is_empty() && !is_iban(number) && is_iban(iban) && has_number && has_bank
     };
-    one.1 == other.1 || is_inside(&one, &other) || is_inside(&other, &one)
+    left.1 == other.1 || is_inside(&left, &other) || is_inside(&other, &left)
 }
 
 /// Splits an account into its bank code, which may be empty, and its number without leading zeros.

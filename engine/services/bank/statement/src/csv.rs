@@ -155,9 +155,9 @@ fn account_in_titles(table: &Table) -> Option<String> {
             .filter(|number| is_account_number(number))
             .cloned()
     };
-    let mut pieces = titles.iter().flatten().flat_map(|part| part.split('/'));
-    pieces
-        .find_map(|piece| iban(piece.trim()).ok())
+    let mut segments = titles.iter().flatten().flat_map(|part| part.split('/'));
+    segments
+        .find_map(|segment| iban(segment.trim()).ok())
         .or_else(|| titles.iter().find_map(labelled))
 }
 

@@ -4,7 +4,7 @@ use holdfast_blobs::{BlobId, BlobInfo, Blobs, StoreError, StoreLimits};
 use holdfast_cluster::Mutant;
 use holdfast_host::Host;
 use holdfast_kademlia::Request;
-use holdfast_peers::{DhtError, DhtHandle, KeptKind, Via};
+use holdfast_peers::{DhtError, DhtHandle, RepublishKind, Via};
 use holdfast_planted::planted;
 use std::{num::NonZeroU16, path::PathBuf, time::Duration};
 
@@ -118,12 +118,12 @@ impl NodeBlobs {
             is_seed: true,
         };
         while self.blobs.contains(id) {
-            let kept = if planted!(self.mutant, AnnouncedOnce) {
+            let result = if planted!(self.mutant, AnnouncedOnce) {
                 dht.run_via(Via::Each, request()).await
             } else {
                 dht.keep_via(Via::Each, request()).await
             };
-            match kept {
+            match result {
                 // An announcement that timed out stays registered and is retried when it is next due.
                 Ok(_) | Err(DhtError::Stopped | DhtError::TimedOut) => break,
                 Err(DhtError::Overloaded) => self.host.sleep(AGAIN).await,
@@ -145,7 +145,9 @@ impl NodeBlobs {
             return;
         };
         // It is not an error if the announcement is not registered.
-        let _ = dht.forget_via(Via::Each, KeptKind::Peer, id.key()).await;
+        let _ = dht
+            .forget_via(Via::Each, RepublishKind::Peer, id.key())
+            .await;
         // The blob may have been stored and announced again just before the withdrawal.
         if self.blobs.contains(id) {
             self.announce(id);

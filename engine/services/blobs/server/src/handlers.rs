@@ -21,9 +21,9 @@ use tokio::sync::mpsc;
 /// Maximum number of blobs in one response.
 const MAX_LISTED: usize = 1_000;
 /// Chunk size for disk reads and writes.
-const PIECE_BYTES: usize = 256 << 10;
+const CHUNK_BYTES: usize = 256 << 10;
 /// Maximum number of chunks buffered for a slow client.
-const PIECES: usize = 2;
+const MAX_BUFFERED_CHUNKS: usize = 2;
 /// Minimum number of body bytes that must arrive per `limits.body_timeout`.
 const PACE_BYTES: u64 = 1 << 20;
 
@@ -65,21 +65,21 @@ pub(crate) async fn put_blob(call: Call<'_>) -> Result<Response<ReplyBody>, Prob
         ProblemKind::TooLarge => to_problem(StoreError::TooLarge(limit)),
         _ => problem,
     };
-    while let Some(piece) = call
+    while let Some(chunk) = call
         .body
-        .piece(&call.backend.host, limit, timeout)
+        .next_chunk(&call.backend.host, limit, timeout)
         .await
         .map_err(too_large)?
     {
-        received += piece.len() as u64;
+        received += chunk.len() as u64;
         // Enforce a minimum rate: a client that trickles bytes could otherwise hold an upload slot indefinitely.
         let allowed = timeout.saturating_mul(1 + (received / PACE_BYTES) as u32);
         if call.backend.host.now().since(began) > allowed {
             let detail = "the request body is arriving too slowly";
             return Err(Problem::new(ProblemKind::RequestTimeout, detail));
         }
-        waiting.extend_from_slice(&piece);
-        if waiting.len() >= PIECE_BYTES {
+        waiting.extend_from_slice(&chunk);
+        if waiting.len() >= CHUNK_BYTES {
             let bytes = waiting.split().freeze();
             upload = upload.write(bytes).await.map_err(to_problem)?;
         }
@@ -100,7 +100,7 @@ pub(crate) async fn get_blob(call: Call<'_>) -> Result<Response<ReplyBody>, Prob
         is_weak: false,
         opaque: id.to_string().into_bytes(),
     };
-    let mut response = match conditions.judge(Some(&tag)) {
+    let mut response = match conditions.evaluate(Some(&tag)) {
         Verdict::Failed => {
             let detail = "the blob's ETag does not match the precondition";
             return Err(Problem::new(ProblemKind::PreconditionFailed, detail));
@@ -131,7 +131,7 @@ fn blob_part(
     let range = range(&call.head.headers, tag, info.bytes)?;
     let (start, end) = range.unwrap_or((0, info.bytes));
     // For HEAD nothing is sent on this channel; the header carries the length.
-    let (pieces, body) = mpsc::channel(PIECES);
+    let (chunks, body) = mpsc::channel(MAX_BUFFERED_CHUNKS);
     if call.head.method != Method::HEAD {
         // A download uses as many resources as a listener, so it counts toward the same limit.
         let listener = call.backend.listeners.admit()?;
@@ -140,16 +140,18 @@ fn blob_part(
             node.clone(),
             info.id,
             (start, end),
-            pieces,
+            chunks,
             listener,
         );
     }
     let mut response = Response::new(ReplyBody::Fallible(body));
     if range.is_some() {
         *response.status_mut() = StatusCode::PARTIAL_CONTENT;
-        let told = format!("bytes {start}-{}/{}", end - 1, info.bytes);
-        let told = HeaderValue::from_str(&told).expect("digits");
-        response.headers_mut().insert(header::CONTENT_RANGE, told);
+        let content_range = format!("bytes {start}-{}/{}", end - 1, info.bytes);
+        let content_range = HeaderValue::from_str(&content_range).expect("digits");
+        response
+            .headers_mut()
+            .insert(header::CONTENT_RANGE, content_range);
     }
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_LENGTH, HeaderValue::from(end - start));
@@ -167,7 +169,7 @@ fn send_blob(
     node: NodeBlobs,
     id: BlobId,
     (start, end): (u64, u64),
-    pieces: mpsc::Sender<Result<Bytes, BrokenOff>>,
+    chunks: mpsc::Sender<Result<Bytes, BrokenOff>>,
     listener: Listener,
 ) {
     let (host, timeout) = (backend.host.clone(), backend.limits.write_timeout);
@@ -175,14 +177,14 @@ fn send_blob(
         let _listener = listener;
         let mut at = start;
         while at < end {
-            let length = (end - at).min(PIECE_BYTES as u64) as usize;
-            let piece = node.blobs().read(id, at, length).await;
-            let piece = piece.map_err(|error| {
+            let length = (end - at).min(CHUNK_BYTES as u64) as usize;
+            let chunk = node.blobs().read(id, at, length).await;
+            let chunk = chunk.map_err(|error| {
                 tracing::warn!(blob = %id, %error, "blob read failed; aborting the response");
                 BrokenOff
             });
-            let is_broken = piece.is_err();
-            let sent = host.timeout(timeout, pieces.send(piece)).await;
+            let is_broken = chunk.is_err();
+            let sent = host.timeout(timeout, chunks.send(chunk)).await;
             if is_broken || !matches!(sent, Ok(Ok(()))) {
                 return;
             }
@@ -248,10 +250,10 @@ fn range(headers: &HeaderMap, tag: &EntityTag, bytes: u64) -> Result<Option<(u64
         ByteRange::Whole => Ok(None),
         ByteRange::Part(start, end) => Ok(Some((start, end))),
         ByteRange::Unsatisfiable => {
-            let told = HeaderValue::from_str(&format!("bytes */{bytes}")).expect("digits");
+            let content_range = HeaderValue::from_str(&format!("bytes */{bytes}")).expect("digits");
             let detail = format!("range not satisfiable: the blob is {bytes} bytes long");
             Err(Problem::new(ProblemKind::RangeNotSatisfiable, detail)
-                .with_header(header::CONTENT_RANGE, told))
+                .with_header(header::CONTENT_RANGE, content_range))
         }
     }
 }

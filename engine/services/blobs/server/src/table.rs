@@ -7,8 +7,8 @@ use crate::{
 use holdfast_api::{
     ProblemKind as P, Scope,
     table::{
-        Access, BodyLimit, Caching, Content, Effect, Head, Kind, Operation, Parameter, Path, Place,
-        Reply, RequestBody, Service,
+        Access, BodyLimit, Caching, Content, Effect, Head, Kind, Operation, Parameter,
+        ParameterLocation, Path, Reply, RequestBody, Service,
     },
 };
 use http::Method;
@@ -31,7 +31,7 @@ pub static SERVICE: Service = Service {
             label: "blob",
             parameters: &[Parameter {
                 name: "id",
-                place: Place::Path,
+                place: ParameterLocation::Path,
                 kind: Kind::Digits(64),
                 about: "The blob ID: 64 hexadecimal digits.",
             }],

@@ -69,7 +69,7 @@ fn a_blob_is_given_in_whole_and_in_part() {
         node.restart();
     }
     let part = |range: &str| node.request("GET", &path, &[&format!("Range: bytes={range}")], b"");
-    for (range, expected, told) in [
+    for (range, expected, content_range) in [
         ("0-0", &blob[..1], "bytes 0-0/700001"),
         (
             "262140-262150",
@@ -79,13 +79,13 @@ fn a_blob_is_given_in_whole_and_in_part() {
         ("-10", &blob[699_991..], "bytes 699991-700000/700001"),
         ("300000-", &blob[300_000..], "bytes 300000-700000/700001"),
     ] {
-        let answer = part(range);
+        let response = part(range);
         assert_eq!(
-            (answer.status, &answer.body[..]),
+            (response.status, &response.body[..]),
             (206, expected),
             "{range}"
         );
-        assert_eq!(answer.headers["content-range"], told);
+        assert_eq!(response.headers["content-range"], content_range);
     }
     let beyond = part("700001-");
     beyond.expect_problem(416, "range-not-satisfiable");
@@ -141,25 +141,26 @@ fn limits_hold_and_lists_have_pages() {
 }
 
 /// Whether the node announces a blob again and again.
-fn is_kept(node: &TestNode, id: BlobId) -> bool {
-    let kept = node.get("/v1/dht/kept").expect_json();
-    let kept = kept["kept"].as_array().expect("a list").clone();
-    kept.iter()
-        .any(|one| one["target"] == json!(id.key()) && one["kind"] == "peer")
+fn is_republished(node: &TestNode, id: BlobId) -> bool {
+    let entries = node.get("/v1/dht/kept").expect_json();
+    let entries = entries["kept"].as_array().expect("a list").clone();
+    entries
+        .iter()
+        .any(|entry| entry["target"] == json!(id.key()) && entry["kind"] == "peer")
 }
 
 #[test]
-fn what_is_damaged_is_announced_no_more() {
+fn what_is_corrupt_is_announced_no_more() {
     let mut node = start();
     let _others = network(&node);
     let id: BlobId = put(&node, &bytes(100)).parse().expect("an id");
     node.restart();
-    wait_for("it to be kept again", || is_kept(&node, id));
+    wait_for("it to be kept again", || is_republished(&node, id));
     let file = node.data().join("blobs").join(id.to_string());
     std::fs::write(file, [7; 100]).expect("written");
     node.get(&format!("/v1/blobs/{id}"))
         .expect_problem(404, "not-found");
-    assert!(!is_kept(&node, id));
+    assert!(!is_republished(&node, id));
 }
 
 #[test]
@@ -168,16 +169,16 @@ fn what_is_stored_is_announced_and_after_a_start_again() {
     let others = network(&node);
     let blob = bytes(100);
     let id: BlobId = put(&node, &blob).parse().expect("an id");
-    let kept = |node: &TestNode| is_kept(node, id);
+    let republishes = |node: &TestNode| is_republished(node, id);
     wait_for("an announcement", || {
         let found = node.runtime.block_on(others.get_peers(6, id.key()));
         found.expect("it ends").peers == [node.address]
     });
-    assert!(kept(&node));
+    assert!(republishes(&node));
     drop(others);
     node.restart();
-    wait_for("it to be kept again", || kept(&node));
+    wait_for("it to be kept again", || republishes(&node));
     let path = format!("/v1/blobs/{id}");
     assert_eq!(node.request("DELETE", &path, &[], b"").status, 204);
-    assert!(!kept(&node));
+    assert!(!republishes(&node));
 }

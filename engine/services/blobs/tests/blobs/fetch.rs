@@ -18,7 +18,7 @@ use std::{
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
-const PIECE: usize = 1_000;
+const CHUNK: usize = 1_000;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Manner {
@@ -43,20 +43,20 @@ enum Manner {
 
 struct Provider {
     address: SocketAddr,
-    asked: Arc<AtomicUsize>,
+    requests: Arc<AtomicUsize>,
 }
 
 fn provider(blob: &[u8], manner: Manner) -> Provider {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = listener.local_addr().expect("bound");
-    let asked = Arc::new(AtomicUsize::new(0));
-    let (count, blob) = (asked.clone(), blob.to_vec());
+    let requests = Arc::new(AtomicUsize::new(0));
+    let (count, blob) = (requests.clone(), blob.to_vec());
     std::thread::spawn(move || {
         for stream in listener.incoming().map_while(Result::ok) {
             let _ = serve(stream, &blob, manner, &count);
         }
     });
-    Provider { address, asked }
+    Provider { address, requests }
 }
 
 /// Answers the requests of one connection.
@@ -64,7 +64,7 @@ fn serve(
     mut stream: TcpStream,
     blob: &[u8],
     manner: Manner,
-    asked: &AtomicUsize,
+    requests: &AtomicUsize,
 ) -> std::io::Result<()> {
     let mut reader = BufReader::new(stream.try_clone()?);
     loop {
@@ -85,7 +85,7 @@ fn serve(
             }
         }
         let (start, end) = range.expect("a range is asked for");
-        let before = asked.fetch_add(1, Ordering::Relaxed);
+        let before = requests.fetch_add(1, Ordering::Relaxed);
         let mut all = blob.len();
         let head = match manner {
             Manner::Dies(times) if before >= times => return Ok(()),
@@ -110,19 +110,19 @@ fn serve(
             continue;
         }
         let end = end.min(blob.len() - 1);
-        let mut piece = blob[start..=end].to_vec();
+        let mut chunk = blob[start..=end].to_vec();
         if manner == Manner::Lies {
-            piece[0] ^= 1;
+            chunk[0] ^= 1;
         }
         if manner == Manner::CutsShort {
-            piece.pop();
+            chunk.pop();
         }
         write!(
             stream,
             "HTTP/1.1 206 Partial Content\r\nContent-Length: {}\r\nContent-Range: bytes {start}-{end}/{all}\r\n\r\n",
-            piece.len()
+            chunk.len()
         )?;
-        stream.write_all(&piece)?;
+        stream.write_all(&chunk)?;
     }
 }
 
@@ -130,31 +130,31 @@ struct World {
     runtime: Runtime,
     host: Host,
     client: Client,
-    folder: TempDir,
+    directory: TempDir,
 }
 
 impl World {
     fn new() -> World {
         let runtime = Runtime::new().expect("a runtime");
-        let folder = tempfile::tempdir().expect("a folder");
-        let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
+        let directory = tempfile::tempdir().expect("a folder");
+        let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
         let client = Client::new(&host, ClientConfig::default(), &Roots::Bundled);
         World {
             client: client.expect("a client"),
             runtime,
             host,
-            folder,
+            directory,
         }
     }
 
     fn target(&self) -> PathBuf {
-        self.folder.path().join("blob")
+        self.directory.path().join("blob")
     }
 
     fn fetch(&self, id: BlobId, providers: &[&Provider]) -> Result<Fetched, FetchError> {
         let settings = FetchSettings {
             blob_bytes: 100_000,
-            piece_bytes: PIECE as u64,
+            piece_bytes: CHUNK as u64,
             patience: Duration::from_secs(10),
             ..FetchSettings::default()
         };
@@ -167,7 +167,8 @@ impl World {
         providers: &[&Provider],
         settings: &FetchSettings,
     ) -> Result<Fetched, FetchError> {
-        let addresses: Vec<SocketAddr> = providers.iter().map(|one| one.address).collect();
+        let addresses: Vec<SocketAddr> =
+            providers.iter().map(|provider| provider.address).collect();
         let target = Path::new("blob");
         self.runtime.block_on(fetch(
             &self.host,
@@ -181,7 +182,7 @@ impl World {
 
     /// The names in the folder.
     fn names(&self) -> Vec<String> {
-        let entries = std::fs::read_dir(self.folder.path()).expect("there");
+        let entries = std::fs::read_dir(self.directory.path()).expect("there");
         let name = |entry: std::io::Result<std::fs::DirEntry>| {
             entry
                 .expect("a name")
@@ -202,7 +203,7 @@ fn blob(bytes: usize) -> Vec<u8> {
 #[test]
 fn the_next_goes_on_where_one_has_failed() {
     let world = World::new();
-    let blob = blob(10 * PIECE + 7);
+    let blob = blob(10 * CHUNK + 7);
     let id = BlobId::of(&blob);
     let dying = provider(&blob, Manner::Dies(4));
     let failing = [
@@ -217,20 +218,20 @@ fn the_next_goes_on_where_one_has_failed() {
     all.extend([&dying, &honest]);
     let fetched = world.fetch(id, &all).expect("fetched");
     assert_eq!(fetched.bytes, blob.len() as u64);
-    let failed: Vec<SocketAddr> = fetched.failed.iter().map(|(one, _)| *one).collect();
+    let failed: Vec<SocketAddr> = fetched.failed.iter().map(|(address, _)| *address).collect();
     assert_eq!(failed.len(), 5, "{:?}", fetched.failed);
     assert!(matches!(fetched.failed[0].1, ProviderError::Status(status) if status == 404));
     assert!(matches!(fetched.failed[1].1, ProviderError::Status(status) if status == 200));
     assert_eq!(fetched.failed[2].1, ProviderError::TooLarge(1 << 40));
-    assert_eq!(honest.asked.load(Ordering::Relaxed), 7, "the rest only");
+    assert_eq!(honest.requests.load(Ordering::Relaxed), 7, "the rest only");
     assert_eq!(std::fs::read(world.target()).expect("there"), blob);
     assert_eq!(world.names(), ["blob"], "nothing else is left");
 }
 
 #[test]
-fn a_lie_is_found_whoever_told_it_and_never_has_the_name() {
+fn wrong_content_is_detected_whoever_sent_it_and_never_has_the_name() {
     let world = World::new();
-    let blob = blob(5 * PIECE);
+    let blob = blob(5 * CHUNK);
     let id = BlobId::of(&blob);
     let dishonest = provider(&blob, Manner::Lies);
     let Err(FetchError::Nobody(failed)) = world.fetch(id, &[&dishonest]) else {
@@ -242,22 +243,22 @@ fn a_lie_is_found_whoever_told_it_and_never_has_the_name() {
     // The honest one goes on after a dishonest provider that died; all of it is wrong, and it is asked for all of it.
     let second = provider(&blob, Manner::Honest);
     let mixed = provider(&blob, Manner::Dies(2));
-    let lies = {
-        let mut wrong = blob.clone();
-        wrong[10] ^= 0x80;
-        provider(&wrong, Manner::Dies(3))
+    let tampering = {
+        let mut tampered = blob.clone();
+        tampered[10] ^= 0x80;
+        provider(&tampered, Manner::Dies(3))
     };
     let fetched = world
-        .fetch(id, &[&dishonest, &lies, &mixed, &second])
+        .fetch(id, &[&dishonest, &tampering, &mixed, &second])
         .expect("fetched");
     assert_eq!(fetched.failed.len(), 3, "{:?}", fetched.failed);
     assert_eq!(std::fs::read(world.target()).expect("there"), blob);
 }
 
 #[test]
-fn what_came_before_is_not_asked_for_again() {
+fn what_came_before_is_not_requested_again() {
     let world = World::new();
-    let blob = blob(8 * PIECE);
+    let blob = blob(8 * CHUNK);
     let id = BlobId::of(&blob);
     let dying = provider(&blob, Manner::Dies(5));
     assert!(matches!(
@@ -266,13 +267,13 @@ fn what_came_before_is_not_asked_for_again() {
     ));
     let honest = provider(&blob, Manner::Honest);
     let fetched = world.fetch(id, &[&honest]).expect("fetched");
-    assert_eq!(fetched.resumed, 5 * PIECE as u64);
-    assert_eq!(honest.asked.load(Ordering::Relaxed), 3);
+    assert_eq!(fetched.resumed, 5 * CHUNK as u64);
+    assert_eq!(honest.requests.load(Ordering::Relaxed), 3);
 
     // A part that is damaged, or longer than the blob, costs a second attempt and nothing else.
-    for damaged in [vec![7; 3 * PIECE], vec![7; 20 * PIECE]] {
-        let part = world.folder.path().join(format!("blob.{id}.part"));
-        std::fs::write(&part, damaged).expect("written");
+    for corrupted in [vec![7; 3 * CHUNK], vec![7; 20 * CHUNK]] {
+        let part = world.directory.path().join(format!("blob.{id}.part"));
+        std::fs::write(&part, corrupted).expect("written");
         std::fs::remove_file(world.target()).expect("there");
         world.fetch(id, &[&honest]).expect("fetched");
         assert_eq!(std::fs::read(world.target()).expect("there"), blob);
@@ -280,14 +281,14 @@ fn what_came_before_is_not_asked_for_again() {
 }
 
 #[test]
-fn who_contradicts_himself_is_not_asked_again_and_again() {
+fn a_provider_that_contradicts_itself_is_not_retried_forever() {
     let world = World::new();
-    let blob = blob(5 * PIECE);
+    let blob = blob(5 * CHUNK);
     let id = BlobId::of(&blob);
     let stretching = provider(&blob, Manner::Stretches);
     let honest = provider(&blob, Manner::Honest);
     let fetched = world.fetch(id, &[&stretching, &honest]).expect("fetched");
-    assert!(stretching.asked.load(Ordering::Relaxed) <= 6);
+    assert!(stretching.requests.load(Ordering::Relaxed) <= 6);
     assert!(matches!(fetched.failed[..], [(_, ProviderError::Status(status))] if status == 416));
     assert_eq!(std::fs::read(world.target()).expect("there"), blob);
 }
@@ -295,7 +296,7 @@ fn who_contradicts_himself_is_not_asked_again_and_again() {
 #[test]
 fn nobody_is_waited_for_without_end() {
     let world = World::new();
-    let blob = blob(PIECE);
+    let blob = blob(CHUNK);
     let id = BlobId::of(&blob);
     let hanging = provider(&blob, Manner::Hangs);
     let settings = FetchSettings {

@@ -9,7 +9,7 @@ use tokio::runtime::Runtime;
 
 struct World {
     runtime: Runtime,
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
 }
 
 const LIMITS: StoreLimits = StoreLimits {
@@ -22,12 +22,12 @@ impl World {
     fn new() -> World {
         World {
             runtime: Runtime::new().expect("a runtime"),
-            folder: tempfile::tempdir().expect("a folder"),
+            directory: tempfile::tempdir().expect("a folder"),
         }
     }
 
     fn open(&self) -> Blobs {
-        let root = self.folder.path().to_owned();
+        let root = self.directory.path().to_owned();
         let host = tokio_host::host(root, self.runtime.handle().clone());
         let opened = Blobs::open(&host, PathBuf::from("blobs"), LIMITS);
         self.runtime.block_on(opened).expect("opened")
@@ -36,8 +36,8 @@ impl World {
     fn put(&self, blobs: &Blobs, bytes: &[u8]) -> Result<(BlobId, bool), StoreError> {
         self.runtime.block_on(async {
             let mut upload = blobs.begin().await?;
-            for piece in bytes.chunks(100) {
-                upload = upload.write(Bytes::copy_from_slice(piece)).await?;
+            for chunk in bytes.chunks(100) {
+                upload = upload.write(Bytes::copy_from_slice(chunk)).await?;
             }
             let (info, is_new) = upload.finish().await?;
             assert_eq!(info.bytes, bytes.len() as u64);
@@ -46,7 +46,7 @@ impl World {
     }
 
     fn files(&self) -> usize {
-        std::fs::read_dir(self.folder.path().join("blobs"))
+        std::fs::read_dir(self.directory.path().join("blobs"))
             .expect("there")
             .count()
     }
@@ -117,23 +117,23 @@ fn what_was_given_up_goes_before_its_room_is_taken() {
     let written = third.write(Bytes::from(vec![3; 900]));
     let written = world.runtime.block_on(written).expect("there is room now");
     assert_eq!(world.files(), 2, "no more is on the disk than may be");
-    let whole = world
+    let full = world
         .runtime
         .block_on(written.write(Bytes::from(vec![3; 100])));
-    let _whole = whole.expect("no more than a blob may have, and there is room");
+    let _full = full.expect("no more than a blob may have, and there is room");
     assert!(matches!(upload(4), Err(StoreError::Full(_))));
 }
 
 #[test]
-fn what_is_damaged_is_not_given_and_goes() {
+fn what_is_corrupt_is_not_given_and_goes() {
     let world = World::new();
     let blobs = world.open();
     let ids = [1, 2].map(|n| world.put(&blobs, &[n; 800]).expect("stored").0);
     drop(blobs);
-    let file = |id: BlobId| world.folder.path().join("blobs").join(id.to_string());
-    let mut damaged = vec![1; 800];
-    damaged[799] = 0;
-    std::fs::write(file(ids[0]), damaged).expect("written");
+    let file = |id: BlobId| world.directory.path().join("blobs").join(id.to_string());
+    let mut corrupted = vec![1; 800];
+    corrupted[799] = 0;
+    std::fs::write(file(ids[0]), corrupted).expect("written");
     let blobs = world.open();
     let first = world.runtime.block_on(blobs.find(ids[0]));
     assert!(matches!(first, Err(StoreError::Damaged(id)) if id == ids[0]));
@@ -151,7 +151,7 @@ fn what_is_damaged_is_not_given_and_goes() {
 fn a_read_detects_corruption_after_the_blob_was_verified() {
     let world = World::new();
     let host = tokio_host::host(
-        world.folder.path().to_owned(),
+        world.directory.path().to_owned(),
         world.runtime.handle().clone(),
     );
     let open = || {
@@ -183,7 +183,7 @@ fn a_read_detects_corruption_after_the_blob_was_verified() {
         let mut corrupt = content.clone();
         corrupt[70_000] ^= 1;
         std::fs::write(
-            world.folder.path().join("blobs").join(id.to_string()),
+            world.directory.path().join("blobs").join(id.to_string()),
             corrupt,
         )
         .unwrap();

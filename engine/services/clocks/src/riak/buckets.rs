@@ -82,13 +82,13 @@ pub async fn get_of_type(call: Call<'_>) -> Result<Response<ReplyBody>, Problem>
 pub async fn set(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let body: Value = call.json().await?;
     let only_member = body.as_object().filter(|members| members.len() == 1);
-    let Some(given) = only_member.and_then(|members| members.get("props")?.as_object()) else {
+    let Some(requested) = only_member.and_then(|members| members.get("props")?.as_object()) else {
         return Err(Problem::bad_request(r#"the body must be {"props": {…}}"#));
     };
 
     let defaults = defaults();
     let mut changes = Vec::new();
-    for (name, value) in given {
+    for (name, value) in requested {
         let reason = match defaults.get(name) {
             Some(default) if default == value => None,
             Some(_) if QUORUMS.contains(&name.as_str()) => to_quorum(value)

@@ -69,11 +69,11 @@ impl Options {
         let (read, write) = (take("r")?.or(of_deletes), take("w")?.or(of_deletes));
         let journal = &Keys::of(call.parts).journal;
         let largest = |first: Option<Quorum>, others: &[Option<Quorum>]| {
-            let larger = |one, other| {
-                if journal.count(other) > journal.count(one) {
+            let larger = |this, other| {
+                if journal.count(other) > journal.count(this) {
                     other
                 } else {
-                    one
+                    this
                 }
             };
             others

@@ -9,16 +9,16 @@ pub const MAX_PAGE: usize = 1000;
 
 /// An event's position in its log. Causes sort before their effects.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Place {
+pub struct LogPosition {
     height: u64,
     host: String,
     number: u64,
 }
 
-impl Place {
+impl LogPosition {
     /// Returns the position of an event.
-    pub fn of(event: &Event) -> Place {
-        Place {
+    pub fn of(event: &Event) -> LogPosition {
+        LogPosition {
             height: event.clock.iter().map(|(_, number)| number).sum(),
             host: event.host.clone(),
             number: event.clock.get(&event.host),
@@ -48,7 +48,7 @@ pub fn insert(
             log,
             event.host,
             number.cast_signed(),
-            Place::of(event).height.cast_signed(),
+            LogPosition::of(event).height.cast_signed(),
             postcard::to_stdvec(&event.clock).expect("a clock encodes"),
             event.text
         ],
@@ -73,10 +73,10 @@ pub fn find(
 pub fn list(
     reader: Reader<'_>,
     log: &str,
-    after: Option<Place>,
+    after: Option<LogPosition>,
     limit: usize,
 ) -> Result<Vec<Event>, SqlError> {
-    let after = after.unwrap_or(Place {
+    let after = after.unwrap_or(LogPosition {
         height: 0,
         host: String::new(),
         number: 0,

@@ -132,7 +132,11 @@ pub fn check_value(value: &Stored) -> Result<(), ClocksError> {
 }
 
 pub fn check_limits(values: &Values) -> Result<(), ClocksError> {
-    let bytes: usize = values.values().iter().map(|(_, one)| one.bytes.len()).sum();
+    let bytes: usize = values
+        .values()
+        .iter()
+        .map(|(_, stored)| stored.bytes.len())
+        .sum();
     if values.values().len() > MAX_SIBLINGS || bytes > MAX_KEY_BYTES {
         return Err(ClocksError::TooManyValues);
     }

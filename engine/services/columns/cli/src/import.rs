@@ -173,7 +173,7 @@ impl Import {
                             .iter()
                             .copied()
                             .chain(ty)
-                            .reduce(|one, other| one.common(other).unwrap_or(Type::Text))
+                            .reduce(|left, other| left.common(other).unwrap_or(Type::Text))
                     }
                     None => columns.extend((number == 0).then_some((column.name, ty))),
                 }
@@ -195,7 +195,9 @@ impl Import {
         for file in &self.files {
             // A request may be sent twice, and an object may exceed the memory.
             let download = Download::of(file).map_err(|error| about(file, error))?;
-            let local = download.as_ref().map(|it| (it.path.clone(), it.bytes));
+            let local = download
+                .as_ref()
+                .map(|downloaded| (downloaded.path.clone(), downloaded.bytes));
             downloads.push(download);
             let content = match local.or_else(|| regular_file(file)) {
                 Some((path, bytes)) => Content::File(FileContent { path, bytes }),
@@ -226,9 +228,9 @@ impl Import {
                 .map(|key| format!("{key}/{number}"));
             let mut call = change(host, self.target(table, is_first, &inferred), key.as_ref());
             call.body = content.clone();
-            let answer =
+            let response =
                 with_spinner(format!("importing {}", file.display()), client.send(&call)).await;
-            let answer = answer.map_err(|error| match error {
+            let response = response.map_err(|error| match error {
                 ClientError::Refused(problem)
                     if problem.kind == holdfast_api::ProblemKind::BadRequest =>
                 {
@@ -246,8 +248,8 @@ impl Import {
                 other => other.into(),
             })?;
             match connection.json {
-                true => writeln!(io::stdout(), "{}", String::from_utf8_lossy(&answer.body))?,
-                false => tell(file, table, &decoded(&answer.body)?)?,
+                true => writeln!(io::stdout(), "{}", String::from_utf8_lossy(&response.body))?,
+                false => report(file, table, &decoded(&response.body)?)?,
             }
             tables.push(table);
         }
@@ -255,7 +257,7 @@ impl Import {
     }
 }
 
-fn tell(file: &Path, table: &str, reply: &ImportReply) -> io::Result<()> {
+fn report(file: &Path, table: &str, reply: &ImportReply) -> io::Result<()> {
     reply
         .notes
         .iter()
@@ -276,7 +278,7 @@ fn tell(file: &Path, table: &str, reply: &ImportReply) -> io::Result<()> {
     .into_iter()
     .filter(|(count, _)| *count > 0);
     let counts: String = counts
-        .map(|(count, what)| format!(", {what}: {count}"))
+        .map(|(count, label)| format!(", {label}: {count}"))
         .collect();
     writeln!(
         out,

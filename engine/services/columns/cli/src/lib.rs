@@ -84,9 +84,9 @@ async fn stream(client: &Client, call: &Call, out: &mut impl Write) -> Result<u6
                     .into(),
             )
         };
-        let piece = frame.map_err(broken)?.into_data().unwrap_or_default();
-        out.write_all(&piece)?;
-        bytes += piece.len() as u64;
+        let chunk = frame.map_err(broken)?.into_data().unwrap_or_default();
+        out.write_all(&chunk)?;
+        bytes += chunk.len() as u64;
     }
     out.flush()?;
     Ok(bytes)

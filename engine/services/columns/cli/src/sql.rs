@@ -109,11 +109,11 @@ impl Sql {
             self.idempotency_key.as_ref(),
         );
         call.body = bytes::Bytes::from(text).into();
-        let answer = client.send(&call).await?;
+        let response = client.send(&call).await?;
         if has_rows || connection.json {
-            return Ok(out.write_all(&answer.body).and_then(|()| out.flush())?);
+            return Ok(out.write_all(&response.body).and_then(|()| out.flush())?);
         }
-        let reply: ChangeReply = decoded(&answer.body)?;
+        let reply: ChangeReply = decoded(&response.body)?;
         reply
             .notices
             .iter()

@@ -29,9 +29,9 @@ pub struct Catalog {
 /// Looks up the files that a transaction references.
 pub(crate) type FindFile<'a> = &'a dyn Fn(FileName) -> Option<Arc<File>>;
 
-pub(crate) fn conflict(name: &Name, what: &str) -> Error {
+pub(crate) fn conflict(name: &Name, description: &str) -> Error {
     ErrorKind::Conflict.because(format!(
-        "a concurrent transaction {what} table {name}; retry the transaction"
+        "a concurrent transaction {description} table {name}; retry the transaction"
     ))
 }
 
@@ -57,9 +57,9 @@ impl Catalog {
     /// Looks up a table by its schema-qualified name. An exact match wins; otherwise a unique case-insensitive match is
     /// used.
     pub fn lookup(&self, name: &Name) -> Option<(&Name, &Table)> {
-        let is_alike = |one: &str, other: &str| match one.is_ascii() && other.is_ascii() {
-            true => one.eq_ignore_ascii_case(other),
-            false => one.to_lowercase() == other.to_lowercase(),
+        let is_alike = |left: &str, other: &str| match left.is_ascii() && other.is_ascii() {
+            true => left.eq_ignore_ascii_case(other),
+            false => left.to_lowercase() == other.to_lowercase(),
         };
         let mut alike = self.tables().filter(|(other, _)| {
             is_alike(&other.table, &name.table) && is_alike(&other.schema, &name.schema)

@@ -47,7 +47,7 @@ pub struct Transaction {
 impl Transaction {
     /// Returns a summary of the changes to each table, such as `create a, insert a`.
     pub fn summary(&self) -> String {
-        let told = |step: &Step| match step {
+        let describe = |step: &Step| match step {
             Step::Create(name, _) => format!("create {name}"),
             Step::Drop(name) => format!("drop {name}"),
             Step::Rename(old, new) => format!("rename {old} to {new}"),
@@ -55,7 +55,7 @@ impl Transaction {
             Step::Insert(name, _) => format!("insert {name}"),
             Step::Delete(name, _) => format!("delete {name}"),
         };
-        let mut steps: Vec<String> = self.steps.iter().map(told).collect();
+        let mut steps: Vec<String> = self.steps.iter().map(describe).collect();
         steps.dedup();
         steps.join(", ")
     }

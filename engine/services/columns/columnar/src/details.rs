@@ -252,7 +252,7 @@ impl Schema {
     }
 
     /// Returns the indexes of the columns with these ids.
-    pub fn places(&self, ids: &[u32]) -> Vec<usize> {
+    pub fn column_indexes(&self, ids: &[u32]) -> Vec<usize> {
         ids.iter()
             .filter_map(|id| self.columns.iter().position(|column| column.id == *id))
             .collect()
@@ -274,7 +274,7 @@ impl Schema {
             .details
             .keys
             .iter()
-            .map(|key| (key.name.clone(), self.places(&key.columns)))
+            .map(|key| (key.name.clone(), self.column_indexes(&key.columns)))
             .collect();
         rules.checks.clone_from(&self.details.checks);
         rules
@@ -288,11 +288,11 @@ impl Schema {
         (column.field.ty, column.missing) = (ty.ty, holdfast_sql::Value::Null);
 
         let details = &mut self.details;
-        let kept = details.columns.remove(&old).unwrap_or_default();
+        let column_details = details.columns.remove(&old).unwrap_or_default();
         details.change_column(new, |column| {
             *column = ColumnDetails {
                 subtype: ty.subtype,
-                ..kept
+                ..column_details
             }
         });
         let in_keys = details.keys.iter_mut().flat_map(|key| &mut key.columns);

@@ -23,13 +23,13 @@ pub(crate) fn decode(mut bytes: &[u8], count: usize) -> Option<Vec<i64>> {
     numbers.push(read(bytes, zigzag_leb128::decode)?);
     let mut pack = [0; PACK];
     while numbers.len() < count {
-        let least = read(bytes, zigzag_leb128::decode)?;
+        let min = read(bytes, zigzag_leb128::decode)?;
         let width = usize::from(*bytes.split_off_first().filter(|width| **width <= 64)?);
         for _ in 0..block.min(count - numbers.len()).div_ceil(PACK) {
             u64::unpack(bytes.split_off(..width * PACK / 8)?, width, &mut pack);
             let mut last: i64 = numbers[numbers.len() - 1];
             numbers.extend(pack.iter().map(move |difference| {
-                last = last.wrapping_add(least.wrapping_add_unsigned(*difference));
+                last = last.wrapping_add(min.wrapping_add_unsigned(*difference));
                 last
             }));
         }

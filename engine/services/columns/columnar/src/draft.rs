@@ -106,13 +106,13 @@ impl Draft {
             .filter(is_new)
             .map(|name| self.catalog.seen(name))
             .collect();
-        let mut alone = Transaction {
+        let mut single = Transaction {
             steps: vec![step],
             ..Transaction::default()
         };
-        self.catalog.commit(&alone, 0, &|_| file.clone(), None)?;
+        self.catalog.commit(&single, 0, &|_| file.clone(), None)?;
         self.transaction.seen.extend(seen);
-        match (self.transaction.steps.last_mut(), alone.steps.remove(0)) {
+        match (self.transaction.steps.last_mut(), single.steps.remove(0)) {
             (
                 Some(Step::Insert(table, Inserted::Rows(rows))),
                 Step::Insert(same, Inserted::Rows(more)),

@@ -48,7 +48,7 @@ pub struct File {
     columns: Vec<(u32, Field, Descriptor)>,
     pub(crate) groups: Vec<Group>,
     /// The error, if the metadata could not be read.
-    pub(crate) damage: Option<String>,
+    pub(crate) corruption: Option<String>,
 }
 
 #[derive(Debug)]
@@ -113,9 +113,9 @@ impl Form {
 /// Returns the zone map of an array. Long text bounds are truncated, and the upper bound is then rounded up.
 pub(crate) fn zone_of(array: &Array, mutant: Option<Mutant>) -> Zone {
     let mut zone = Zone::of(array);
-    if let Value::Text(least) = &mut zone.least {
-        least.truncate(BOUND_BYTES);
-        least.shrink_to_fit();
+    if let Value::Text(min) = &mut zone.least {
+        min.truncate(BOUND_BYTES);
+        min.shrink_to_fit();
     }
     if zone.most.bytes().len() > BOUND_BYTES {
         let cut = &zone.most.bytes()[..BOUND_BYTES];
@@ -359,23 +359,23 @@ impl File {
             size: note.size,
             columns,
             groups,
-            damage: None,
+            corruption: None,
         })
     }
 
     /// Creates a placeholder for a file that cannot be opened, so that only its table is affected.
-    pub(crate) fn damaged(name: FileName, rows: u64, damage: String) -> File {
+    pub(crate) fn corrupt(name: FileName, rows: u64, corruption: String) -> File {
         File {
             name,
             rows,
             size: 0,
             columns: Vec::new(),
             groups: Vec::new(),
-            damage: Some(damage),
+            corruption: Some(corruption),
         }
     }
 
-    pub(crate) fn place(&self, id: u32) -> Option<usize> {
+    pub(crate) fn column_index(&self, id: u32) -> Option<usize> {
         self.columns.iter().position(|(own, ..)| *own == id)
     }
 
@@ -383,16 +383,16 @@ impl File {
         &self,
         files: &mut dyn Files,
         group: usize,
-        place: usize,
+        column: usize,
         mask: Option<&Bitmap>,
     ) -> Result<Array> {
-        let (group, (_, field, descriptor)) = (&self.groups[group], &self.columns[place]);
+        let (group, (_, field, descriptor)) = (&self.groups[group], &self.columns[column]);
         let Chunk {
             bytes,
             compression,
             has_differences,
             ..
-        } = &group.chunks[place];
+        } = &group.chunks[column];
         let chunk = PageMetaData::new(
             bytes.start,
             group.rows.len() as i64,
@@ -416,7 +416,7 @@ impl File {
         Ok(match &arrays[..] {
             [] => array(&*polars_arrow::array::new_empty_array(field.dtype.clone())),
             [only] => array(&**only),
-            _ => Array::concat(&arrays.iter().map(|one| array(&**one)).collect::<Vec<_>>()),
+            _ => Array::concat(&arrays.iter().map(|part| array(&**part)).collect::<Vec<_>>()),
         })
     }
 }

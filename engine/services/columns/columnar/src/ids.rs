@@ -62,17 +62,17 @@ impl Ids {
     }
 
     pub(crate) fn without(&self, other: &Ids) -> Ids {
-        let mut kept = Vec::new();
+        let mut remaining = Vec::new();
         for range in self.ranges() {
             let rest = other
                 .within(range.clone())
                 .fold(range.start, |start, gone| {
-                    kept.push(start..gone.start);
+                    remaining.push(start..gone.start);
                     gone.end
                 });
-            kept.push(rest..range.end);
+            remaining.push(rest..range.end);
         }
-        kept.into_iter().collect()
+        remaining.into_iter().collect()
     }
 
     /// Adds `by` to every id from `first` onwards.

@@ -12,6 +12,7 @@
 mod arrow;
 mod catalog;
 mod command;
+mod compat;
 mod details;
 mod differences;
 mod draft;

@@ -58,11 +58,11 @@ impl Merge {
 
     pub(crate) fn of(
         table: &Table,
-        places: Range<usize>,
+        indexes: Range<usize>,
         sizes: Sizes,
         mutant: Option<Mutant>,
     ) -> Merge {
-        let parts: Vec<Part> = places.map(|place| table.parts[place].clone()).collect();
+        let parts: Vec<Part> = indexes.map(|index| table.parts[index].clone()).collect();
         let oldest = if planted!(mutant, HistoryMergedAway) {
             table.version()
         } else {
@@ -101,7 +101,7 @@ impl Merge {
             .collect();
         let view = View::new(self.columns, &self.parts, u64::MAX, self.dropped.clone())?;
         let batches = (0..view.pieces())
-            .map(|piece| view.batch(files, piece))
+            .map(|row_group| view.batch(files, row_group))
             .collect::<Result<Vec<_>>>()?;
         let has_rows = batches.iter().any(|batch| batch.rows > 0);
         let file = has_rows
@@ -130,7 +130,7 @@ fn choose(table: &Table, urge: Urge, sizes: Sizes) -> Option<Range<usize>> {
     let files: Vec<_> = table
         .parts
         .iter()
-        .map(|part| part.file().filter(|file| file.damage.is_none()))
+        .map(|part| part.file().filter(|file| file.corruption.is_none()))
         .collect();
     for (first, part) in table.parts.iter().enumerate() {
         let (mut total, mut largest, mut best) = (0, 0, None);
@@ -155,7 +155,7 @@ fn choose(table: &Table, urge: Urge, sizes: Sizes) -> Option<Range<usize>> {
         let is_wasteful = dead > 0
             && part.file().is_some_and(|file| {
                 (is_eager || dead * 4 >= file.rows)
-                    && (file.damage.is_none() || dead == part.ids.end - part.ids.start)
+                    && (file.corruption.is_none() || dead == part.ids.end - part.ids.start)
             });
         if best.is_some() || is_wasteful {
             return best.or(Some(first..first + 1));

@@ -186,7 +186,7 @@ impl Store {
         let file = Arc::new(match (File::open(&mut files, name), files.failure) {
             (Ok(file), _) => file,
             (Err(error), Some(SegmentsError::Damaged { .. })) if !self.options.mends => {
-                File::damaged(name, rows, error.message)
+                File::corrupt(name, rows, error.message)
             }
             (Err(error), failure) => {
                 return Err(failure.unwrap_or_else(|| std::io::Error::other(error).into()));
@@ -381,14 +381,14 @@ impl Store {
     pub fn flush(&mut self, disk: &mut dyn Disk) -> Result<()> {
         let mut merges = Vec::new();
         for table in self.catalog.tables.values() {
-            let places: Vec<usize> = table
+            let indexes: Vec<usize> = table
                 .parts
                 .iter()
                 .enumerate()
                 .filter(|(_, part)| part.file().is_none())
-                .map(|(place, _)| place)
+                .map(|(index, _)| index)
                 .collect();
-            let runs = places.chunk_by(|one, next| one + 1 == *next);
+            let runs = indexes.chunk_by(|previous, next| previous + 1 == *next);
             merges.extend(runs.map(|run| {
                 Merge::of(
                     table,
@@ -417,9 +417,9 @@ impl Store {
         else {
             return Ok(());
         };
-        let is_same = |one: &Part, other: &Part| {
-            one.ids == other.ids
-                && one.file().map(|file| file.name) == other.file().map(|file| file.name)
+        let is_same = |left: &Part, other: &Part| {
+            left.ids == other.ids
+                && left.file().map(|file| file.name) == other.file().map(|file| file.name)
         };
         let (name, mut table, count) = (name.clone(), table.clone(), merged.parts.len());
         let first = table
@@ -432,7 +432,7 @@ impl Store {
                 .iter()
                 .skip(*first)
                 .zip(&merged.parts)
-                .filter(|(one, other)| is_same(one, other))
+                .filter(|(left, other)| is_same(left, other))
                 .count()
                 == count
         }) else {
@@ -546,8 +546,8 @@ impl Store {
         let mut digest = hash(&self.catalog.keys);
         for (name, table) in self.catalog.tables() {
             let (view, mut rows) = (table.view_at(None)?, 0u64);
-            for piece in 0..view.pieces() {
-                let batch = view.batch(files, piece)?;
+            for row_group in 0..view.pieces() {
+                let batch = view.batch(files, row_group)?;
                 rows =
                     (0..batch.rows).fold(rows, |sum, row| sum.wrapping_add(hash(&batch.row(row))));
             }

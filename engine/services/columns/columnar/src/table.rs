@@ -237,18 +237,18 @@ impl Table {
 
     pub(crate) fn find(&self, moment: Moment) -> Result<Version> {
         let (oldest, newest) = (self.versions[0], self.version());
-        let place = match moment {
+        let index = match moment {
             Moment::Version(number) => number
                 .checked_sub(oldest.number)
-                .map(|place| place as usize),
+                .map(|index| index as usize),
             Moment::Time(time) => self
                 .versions
                 .binary_search_by(|version| version.time.cmp(&time).then(std::cmp::Ordering::Less))
-                .unwrap_or_else(|place| place)
+                .unwrap_or_else(|index| index)
                 .checked_sub(1),
         };
-        place
-            .and_then(|place| self.versions.get(place).copied())
+        index
+            .and_then(|index| self.versions.get(index).copied())
             .ok_or_else(|| {
                 let since = Type::TimestampTz.show(&oldest.time.into());
                 ErrorKind::Version.because(format!(
@@ -275,13 +275,13 @@ impl Table {
 
     /// Returns the time after which more deleted rows can be dropped from files.
     pub(crate) fn next_expiry(&self) -> Option<i64> {
-        let place = self.deletions.iter().find_map(|(version, _)| {
+        let index = self.deletions.iter().find_map(|(version, _)| {
             version
                 .checked_sub(self.versions[0].number)
-                .filter(|place| *place > 0)
+                .filter(|index| *index > 0)
         })?;
         Some(
-            self.versions[place as usize]
+            self.versions[index as usize]
                 .time
                 .saturating_add(self.schema().history),
         )
@@ -396,15 +396,15 @@ impl Part {
     pub fn zone(&self, group: usize, column: &Column) -> Zone {
         let stored = match &self.data {
             Data::File(file) => file
-                .place(column.id)
-                .map(|place| &file.groups[group].chunks[place].zone),
+                .column_index(column.id)
+                .map(|index| &file.groups[group].chunks[index].zone),
             Data::Memory(buffered) => buffered
                 .columns
                 .iter()
                 .position(|id| *id == column.id)
-                .map(|place| &buffered.zones[place]),
+                .map(|index| &buffered.zones[index]),
         };
-        let id = |place: usize| Value::Int(i128::from(self.ids.start) + place as i128);
+        let id = |index: usize| Value::Int(i128::from(self.ids.start) + index as i128);
         stored.cloned().unwrap_or_else(|| match column.id {
             ROW => Zone {
                 least: id(self.rows(group).start),
@@ -428,16 +428,16 @@ impl Part {
     ) -> Result<Array> {
         let rows = self.rows(group);
         let all = match &self.data {
-            Data::File(file) if let Some(place) = file.place(column.id) => {
-                return file.read(files, group, place, mask);
+            Data::File(file) if let Some(index) = file.column_index(column.id) => {
+                return file.read(files, group, index, mask);
             }
             Data::Memory(buffered)
-                if let Some(place) = buffered.columns.iter().position(|id| *id == column.id) =>
+                if let Some(index) = buffered.columns.iter().position(|id| *id == column.id) =>
             {
-                buffered.batch.columns[place].clone()
+                buffered.batch.columns[index].clone()
             }
             _ if column.id == ROW => Array::ints(
-                rows.map(|place| (self.ids.start + place as u64) as i64)
+                rows.map(|index| (self.ids.start + index as u64) as i64)
                     .collect(),
             ),
             _ => Array::repeat(column.field.ty, &column.missing, rows.len()),

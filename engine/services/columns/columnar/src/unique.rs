@@ -42,13 +42,13 @@ pub(crate) fn check(
             .iter()
             .filter(|_| !fewer.is_empty())
         {
-            let (places, mut known) = (new.schema().places(&key.columns), BTreeSet::new());
+            let (indexes, mut known) = (new.schema().column_indexes(&key.columns), BTreeSet::new());
             let mut is_duplicate = fewer.end - fewer.start > MAX_COMPARED_ROWS;
             if !is_duplicate {
-                each_key(new, fewer.clone(), &places, files, &mut |key| {
+                each_key(new, fewer.clone(), &indexes, files, &mut |key| {
                     known.extend([key])
                 })?;
-                each_key(new, more.clone(), &places, files, &mut |key| {
+                each_key(new, more.clone(), &indexes, files, &mut |key| {
                     is_duplicate |= known.contains(&key)
                 })?;
             }
@@ -64,16 +64,16 @@ pub(crate) fn check(
 fn each_key(
     table: &Table,
     ids: Range<u64>,
-    places: &[usize],
+    indexes: &[usize],
     files: &mut dyn Files,
     take: &mut dyn FnMut(u128),
 ) -> Result<()> {
     let view = table.rows_in(ids)?;
-    for piece in 0..view.pieces() {
-        let mask = view.visible(files, piece)?;
-        let columns = places
+    for row_group in 0..view.pieces() {
+        let mask = view.visible(files, row_group)?;
+        let columns = indexes
             .iter()
-            .map(|at| view.read(files, piece, *at, mask.as_ref()));
+            .map(|at| view.read(files, row_group, *at, mask.as_ref()));
         let columns = columns.collect::<Result<Vec<_>>>()?;
         for row in
             (0..columns[0].len()).filter(|row| columns.iter().all(|column| !column.is_null(*row)))

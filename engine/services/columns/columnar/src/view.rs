@@ -11,7 +11,7 @@ pub(crate) struct View {
     /// The columns. The last one holds the row ids.
     columns: Vec<Column>,
     /// The row groups, each as a part and an index into it.
-    pieces: Vec<(Part, usize)>,
+    row_groups: Vec<(Part, usize)>,
     next_row: u64,
     deleted: Arc<Ids>,
     /// The subtypes of the leading columns.
@@ -27,7 +27,7 @@ impl View {
         deleted: Arc<Ids>,
     ) -> Result<View> {
         columns.push(Column::row());
-        let mut pieces = Vec::new();
+        let mut row_groups = Vec::new();
         for part in parts
             .into_iter()
             .take_while(|part| part.ids.start < next_row)
@@ -35,14 +35,14 @@ impl View {
             if deleted.within(part.ids.clone()).next() == Some(part.ids.clone()) {
                 continue;
             }
-            if let Some(damage) = part.file().and_then(|file| file.damage.as_ref()) {
-                return Err(ErrorKind::Storage.because(damage));
+            if let Some(corruption) = part.file().and_then(|file| file.corruption.as_ref()) {
+                return Err(ErrorKind::Storage.because(corruption));
             }
-            pieces.extend((0..part.groups()).map(|group| (part.clone(), group)));
+            row_groups.extend((0..part.groups()).map(|group| (part.clone(), group)));
         }
         Ok(View {
             columns,
-            pieces,
+            row_groups,
             next_row,
             deleted,
             subtypes: Vec::new(),
@@ -69,10 +69,10 @@ impl View {
     }
 
     /// Reads all columns of a row group.
-    pub fn batch(&self, files: &mut dyn Files, piece: usize) -> Result<sql::Batch> {
-        let mask = self.visible(files, piece)?;
+    pub fn batch(&self, files: &mut dyn Files, row_group: usize) -> Result<sql::Batch> {
+        let mask = self.visible(files, row_group)?;
         let columns: Vec<Array> = (0..self.columns.len())
-            .map(|column| self.read(files, piece, column, mask.as_ref()))
+            .map(|column| self.read(files, row_group, column, mask.as_ref()))
             .collect::<Result<_>>()?;
         Ok(sql::Batch {
             rows: columns[0].len(),
@@ -83,11 +83,11 @@ impl View {
 
 impl Rows for View {
     fn pieces(&self) -> usize {
-        self.pieces.len()
+        self.row_groups.len()
     }
 
-    fn rows(&self, piece: usize) -> usize {
-        let (part, group) = &self.pieces[piece];
+    fn rows(&self, row_group: usize) -> usize {
+        let (part, group) = &self.row_groups[row_group];
         part.rows(*group).len()
     }
 
@@ -95,13 +95,16 @@ impl Rows for View {
         self.subtypes.get(column).copied().unwrap_or_default()
     }
 
-    fn zone(&self, piece: usize, column: usize) -> Option<Zone> {
-        let (part, group) = &self.pieces[piece];
+    fn zone(&self, row_group: usize, column: usize) -> Option<Zone> {
+        let (part, group) = &self.row_groups[row_group];
         Some(part.zone(*group, &self.columns[column]))
     }
 
-    fn visible(&self, files: &mut dyn Files, piece: usize) -> Result<Option<Bitmap>> {
-        let ((part, group), numbers) = (&self.pieces[piece], &self.columns[self.columns.len() - 1]);
+    fn visible(&self, files: &mut dyn Files, row_group: usize) -> Result<Option<Bitmap>> {
+        let ((part, group), numbers) = (
+            &self.row_groups[row_group],
+            &self.columns[self.columns.len() - 1],
+        );
         let zone = part.zone(*group, numbers);
         let ids = zone.least.int() as u64..zone.most.int() as u64 + 1;
         let deleted: Ids = self.deleted.within(ids.clone()).collect();
@@ -119,11 +122,11 @@ impl Rows for View {
     fn read(
         &self,
         files: &mut dyn Files,
-        piece: usize,
+        row_group: usize,
         column: usize,
         mask: Option<&Bitmap>,
     ) -> Result<Array> {
-        let (part, group) = &self.pieces[piece];
+        let (part, group) = &self.row_groups[row_group];
         part.read(files, *group, &self.columns[column], mask)
     }
 }

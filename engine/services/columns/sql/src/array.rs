@@ -27,7 +27,7 @@ pub enum Array {
 }
 
 /// Evaluates the same expression for whichever Polars array an [`Array`] holds.
-macro_rules! each {
+macro_rules! with_array {
     ($array:expr, $inner:ident => $body:expr) => {
         match $array {
             Array::Bool($inner) => $body,
@@ -66,7 +66,7 @@ impl Array {
 
     /// Returns the underlying Polars array.
     pub fn arrow(&self) -> &dyn Arrow {
-        each!(self, array => array)
+        with_array!(self, array => array)
     }
 
     /// Wraps a Polars array, if it has one of the five supported representations.
@@ -85,7 +85,7 @@ impl Array {
 
     /// The number of rows.
     pub fn len(&self) -> usize {
-        each!(self, array => array.len())
+        with_array!(self, array => array.len())
     }
 
     /// Returns whether the array has no rows.
@@ -95,19 +95,19 @@ impl Array {
 
     /// Returns the validity bitmap, or `None` if there are no nulls.
     pub fn validity(&self) -> Option<&Bitmap> {
-        each!(self, array => array.validity()).filter(|valid| valid.unset_bits() > 0)
+        with_array!(self, array => array.validity()).filter(|valid| valid.unset_bits() > 0)
     }
 
     /// Replaces the validity bitmap.
     #[must_use]
     pub fn with_validity(mut self, validity: Option<Bitmap>) -> Array {
-        each!(&mut self, array => array.set_validity(validity));
+        with_array!(&mut self, array => array.set_validity(validity));
         self
     }
 
     /// Returns whether the row is null.
     pub fn is_null(&self, row: usize) -> bool {
-        each!(self, array => array.validity()).is_some_and(|valid| !valid.get_bit(row))
+        with_array!(self, array => array.validity()).is_some_and(|valid| !valid.get_bit(row))
     }
 
     /// Returns the value of a row.
@@ -128,13 +128,13 @@ impl Array {
     }
 
     /// Compares two rows that are not null.
-    pub(crate) fn compare(&self, one: usize, other: usize) -> Ordering {
+    pub(crate) fn compare(&self, row: usize, other: usize) -> Ordering {
         match self {
-            Array::Bool(array) => array.value(one).cmp(&array.value(other)),
-            Array::Int(array) => array.value(one).cmp(&array.value(other)),
-            Array::Wide(array) => untagged(array.value(one)).cmp(&untagged(array.value(other))),
-            Array::Float(array) => order_floats(array.value(one), array.value(other)),
-            Array::Text(array) => array.value(one).cmp(array.value(other)),
+            Array::Bool(array) => array.value(row).cmp(&array.value(other)),
+            Array::Int(array) => array.value(row).cmp(&array.value(other)),
+            Array::Wide(array) => untagged(array.value(row)).cmp(&untagged(array.value(other))),
+            Array::Float(array) => order_floats(array.value(row), array.value(other)),
+            Array::Text(array) => array.value(row).cmp(array.value(other)),
         }
     }
 
@@ -164,7 +164,7 @@ impl Array {
     #[allow(unsafe_code, reason = "polars has no gather that checks its places")]
     pub fn take(&self, rows: &[u32]) -> Array {
         let last = rows.iter().copied().max();
-        let places = match last {
+        let indexes = match last {
             Some(Array::NO_ROW) if self.is_empty() => {
                 return Array::of_kernel(polars_arrow::array::new_null_array(
                     self.arrow().dtype().clone(),
@@ -172,11 +172,12 @@ impl Array {
                 ));
             }
             Some(Array::NO_ROW) => {
-                let places: Vec<u32> = rows
+                let indexes: Vec<u32> = rows
                     .iter()
                     .map(|row| if *row == Array::NO_ROW { 0 } else { *row })
                     .collect();
-                let (taken, is_row) = (self.take(&places), bits(rows, |row| *row != Array::NO_ROW));
+                let (taken, is_row) =
+                    (self.take(&indexes), bits(rows, |row| *row != Array::NO_ROW));
                 let validity = taken
                     .validity()
                     .map_or(is_row.clone(), |valid| valid & &is_row);
@@ -189,14 +190,14 @@ impl Array {
             "row index out of bounds"
         );
         // SAFETY: the assertion above checked that all indexes are in bounds.
-        Array::of_kernel(unsafe { take_unchecked(self.arrow(), &places) })
+        Array::of_kernel(unsafe { take_unchecked(self.arrow(), &indexes) })
     }
 
     /// Returns a range of rows without copying.
     #[must_use]
     pub fn slice(&self, first: usize, rows: usize) -> Array {
         let mut slice = self.clone();
-        each!(&mut slice, array => array.slice(first, rows));
+        with_array!(&mut slice, array => array.slice(first, rows));
         slice
     }
 
@@ -263,8 +264,8 @@ pub fn bits<T>(items: &[T], mut test: impl FnMut(&T) -> bool) -> Bitmap {
             .enumerate()
             .fold(0, |byte, (at, item)| byte | u8::from(test(item)) << at)
     };
-    let (whole, rest) = items.as_chunks::<8>();
-    let mut bytes: Vec<u8> = whole.iter().map(|chunk| byte(chunk)).collect();
+    let (chunks, rest) = items.as_chunks::<8>();
+    let mut bytes: Vec<u8> = chunks.iter().map(|chunk| byte(chunk)).collect();
     bytes.push(byte(rest));
     Bitmap::from_u8_vec(bytes, items.len())
 }
@@ -393,10 +394,10 @@ impl Batch {
         self.map(rows.len(), |column| column.take(rows))
     }
 
-    /// Returns up to `most` rows starting at `first`, without copying.
+    /// Returns up to `limit` rows starting at `first`, without copying.
     #[must_use]
-    pub fn slice(&self, first: usize, most: usize) -> Batch {
-        let rows = most.min(self.rows - first);
+    pub fn slice(&self, first: usize, limit: usize) -> Batch {
+        let rows = limit.min(self.rows - first);
         self.map(rows, |column| column.slice(first, rows))
     }
 

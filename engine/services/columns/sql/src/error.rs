@@ -110,8 +110,11 @@ impl ErrorKind {
 
 impl Error {
     /// Creates an error for an unsupported SQL feature.
-    pub fn unsupported(what: impl std::fmt::Display) -> Error {
-        ErrorKind::Unsupported.because(format!("{} is not supported", excerpt(&what.to_string())))
+    pub fn unsupported(feature: impl std::fmt::Display) -> Error {
+        ErrorKind::Unsupported.because(format!(
+            "{} is not supported",
+            excerpt(&feature.to_string())
+        ))
     }
 
     /// Returns the SQLSTATE code. It is more specific than that of the kind for messages that PostgreSQL has too.
@@ -132,8 +135,8 @@ impl Error {
 
     /// Prefixes the message with the location of the error.
     #[must_use]
-    pub fn at(self, place: impl std::fmt::Display) -> Error {
-        self.kind.because(format!("{place}: {}", self.message))
+    pub fn at(self, location: impl std::fmt::Display) -> Error {
+        self.kind.because(format!("{location}: {}", self.message))
     }
 }
 

@@ -301,9 +301,9 @@ impl Expr {
     }
 
     /// Returns the arguments if this is a call of the given operator.
-    pub fn arguments_of(&self, wanted: &Op) -> Option<&[Expr]> {
+    pub fn arguments_of(&self, expected: &Op) -> Option<&[Expr]> {
         match &self.kind {
-            Kind::Call(op, arguments) if op == wanted => Some(arguments),
+            Kind::Call(op, arguments) if op == expected => Some(arguments),
             _ => None,
         }
     }
@@ -337,7 +337,7 @@ impl Expr {
         ];
         orders
             .into_iter()
-            .find(|(one, _, other)| !one.uses(right) && !other.uses(left))
+            .find(|(this, _, other)| !this.uses(right) && !other.uses(left))
     }
 
     /// Returns whether the predicate holds for this expression or any subexpression.

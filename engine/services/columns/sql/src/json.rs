@@ -139,19 +139,19 @@ fn plain_number(text: &str) -> Option<String> {
         .filter(|exponent| exponent.unsigned_abs() <= MAX_EXPONENT)?;
     let zeros = "0".repeat(exponent.unsigned_abs());
     let digits = format!("{}{fraction}", whole.trim_start_matches('-'));
-    let places = (fraction.len() as isize - exponent).max(0) as usize;
+    let scale = (fraction.len() as isize - exponent).max(0) as usize;
     let digits = match exponent < 0 {
         true => zeros + &digits,
         false => digits + &zeros[fraction.len().min(zeros.len())..],
     };
 
-    let (whole, fraction) = digits.split_at(digits.len() - places);
+    let (whole, fraction) = digits.split_at(digits.len() - scale);
     let sign = if text.starts_with('-') && digits.contains(|digit| digit != '0') {
         "-"
     } else {
         ""
     };
-    let point = if places > 0 { "." } else { "" };
+    let point = if scale > 0 { "." } else { "" };
     Some(format!(
         "{sign}{:0>1}{point}{fraction}",
         whole.trim_start_matches('0')
@@ -198,8 +198,8 @@ impl Json {
     /// Builds an object. Of several members with the same name, the last one is kept.
     pub fn object(mut members: Vec<(String, Json)>) -> Json {
         members.reverse();
-        members.sort_by(|(one, _), (other, _)| (one.len(), one).cmp(&(other.len(), other)));
-        members.dedup_by(|(one, _), (other, _)| one == other);
+        members.sort_by(|(left, _), (other, _)| (left.len(), left).cmp(&(other.len(), other)));
+        members.dedup_by(|(left, _), (other, _)| left == other);
         Json::Object(members)
     }
 
@@ -256,15 +256,15 @@ impl Json {
     /// Evaluates `@>` below the top level. The numbers must be trimmed.
     pub fn contains(&self, other: &Json) -> bool {
         match (self, other) {
-            (Json::Object(own), Json::Object(wanted)) => wanted.iter().all(|(name, wanted)| {
+            (Json::Object(own), Json::Object(needle)) => needle.iter().all(|(name, needle)| {
                 own.iter()
-                    .any(|(own, value)| own == name && value.contains(wanted))
+                    .any(|(own, value)| own == name && value.contains(needle))
             }),
-            (Json::Array(own), Json::Array(wanted)) => wanted
+            (Json::Array(own), Json::Array(needle)) => needle
                 .iter()
-                .all(|wanted| own.iter().any(|own| own.contains(wanted))),
-            (Json::Literal(own), Json::Literal(wanted))
-            | (Json::String(own), Json::String(wanted)) => own == wanted,
+                .all(|needle| own.iter().any(|own| own.contains(needle))),
+            (Json::Literal(own), Json::Literal(needle))
+            | (Json::String(own), Json::String(needle)) => own == needle,
             _ => false,
         }
     }

@@ -10,6 +10,7 @@
 mod array;
 mod bind;
 pub mod command;
+mod compat;
 mod error;
 mod eval;
 mod expr;

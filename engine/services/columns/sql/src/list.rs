@@ -116,12 +116,12 @@ impl Syntax {
 
 fn unescaped_position(
     mut letters: CharIndices<'_>,
-    is_wanted: impl Fn(char) -> bool,
+    predicate: impl Fn(char) -> bool,
 ) -> Option<usize> {
     loop {
         match letters.next()? {
             (_, '\\') => drop(letters.next()),
-            (at, letter) if is_wanted(letter) => return Some(at),
+            (at, letter) if predicate(letter) => return Some(at),
             _ => {}
         }
     }
@@ -190,7 +190,7 @@ pub(crate) fn write_element(ty: Type, value: &Value, out: &mut Vec<u8>) {
     let start = out.len();
     match value {
         Value::Null => return out.extend(b"NULL"),
-        Value::Bool(truth) => return out.push(if *truth { b't' } else { b'f' }),
+        Value::Bool(flag) => return out.push(if *flag { b't' } else { b'f' }),
         _ => ty.write(value, out),
     }
 
@@ -267,7 +267,7 @@ pub(crate) fn sort_key(element: Type, array: &Value) -> Result<Value> {
         key.push(1 + u8::from(value.is_null()));
         match value {
             Value::Null => {}
-            Value::Bool(truth) => key.push(truth.into()),
+            Value::Bool(flag) => key.push(flag.into()),
             Value::Int(number) => key.extend((number ^ i128::MIN).to_be_bytes()),
             Value::Float(number) => key.extend(crate::value::ordered_bits(number).to_be_bytes()),
             Value::Text(text) => key.extend(text.into_iter().flat_map(|byte| [1, byte]).chain([0])),

@@ -20,7 +20,7 @@ pub(crate) fn without_zeros(mut number: i128, mut scale: u8) -> (i128, u8) {
 }
 
 /// Returns the decimal places with which a valid number is written, and those that are left without its trailing zeros.
-pub(crate) fn places(text: &str) -> (i64, i64) {
+pub(crate) fn scales(text: &str) -> (i64, i64) {
     let text = text.trim_ascii();
     let (mantissa, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
     let fraction = mantissa
@@ -40,7 +40,7 @@ impl Type {
     #[doc(hidden)]
     pub fn read_exactly(self, text: &str) -> Result<Value> {
         let value = self.read(text)?;
-        if matches!(self, Type::Decimal(_, scale) if places(text).1 > scale.into()) {
+        if matches!(self, Type::Decimal(_, scale) if scales(text).1 > scale.into()) {
             return Err(ErrorKind::Range.because(format!(
                 "{} has more than the {} decimal places of numeric without a precision; round it, or use a type such as numeric(38,20)",
                 excerpt(text.trim_ascii()),
@@ -53,14 +53,14 @@ impl Type {
     /// Returns a value of a `numeric` without a precision that shows as many places as the number in `text`.
     #[doc(hidden)]
     pub fn with_scale_of(self, value: Value, text: &str) -> Value {
-        self.with_scale(value, places(text).0)
+        self.with_scale(value, scales(text).0)
     }
 
     /// Parses a decimal, and returns it with the narrowest type that has its digits.
     #[doc(hidden)]
     pub fn read_decimal(text: &str) -> Result<(Type, Value)> {
-        let widest = |places: i64| {
-            let scale = u8::try_from(places)
+        let widest = |decimals: i64| {
+            let scale = u8::try_from(decimals)
                 .ok()
                 .filter(|scale| *scale <= Type::MAX_DIGITS)?;
             Some((
@@ -68,7 +68,7 @@ impl Type {
                 Type::Decimal(Type::MAX_DIGITS, scale).read(text).ok()?,
             ))
         };
-        let (written, needed) = places(text);
+        let (written, needed) = scales(text);
         let Some((scale, value)) = widest(written).or_else(|| widest(needed)) else {
             return Err(ErrorKind::Range.because(format!(
                 "\"{}\" is not a finite number of at most {} digits; use double precision",

@@ -13,7 +13,7 @@ use std::sync::{
 };
 
 /// The maximum estimated number of rows that are kept in memory only to save work.
-const MAX_KEPT_ROWS: f64 = 100_000.0;
+const MAX_CACHED_ROWS: f64 = 100_000.0;
 /// The maximum number of plan nodes that are copied into each of several uses.
 const MAX_INLINED_NODES: usize = 300;
 
@@ -86,7 +86,8 @@ impl Shared {
         if self.is_random {
             return has_several_uses || self.is_repeated.load(Relaxed);
         }
-        has_several_uses && (self.nodes > MAX_INLINED_NODES || self.optimized().1 <= MAX_KEPT_ROWS)
+        has_several_uses
+            && (self.nodes > MAX_INLINED_NODES || self.optimized().1 <= MAX_CACHED_ROWS)
     }
 }
 

@@ -61,12 +61,12 @@ impl fmt::Display for Name {
 }
 
 /// Returns the index of the exact match for a name, or else of the only case-insensitive match.
-pub fn find_name<'a>(names: impl Iterator<Item = &'a str> + Clone, wanted: &str) -> Option<usize> {
-    names.clone().position(|name| name == wanted).or_else(|| {
-        let wanted = wanted.to_lowercase();
+pub fn find_name<'a>(names: impl Iterator<Item = &'a str> + Clone, target: &str) -> Option<usize> {
+    names.clone().position(|name| name == target).or_else(|| {
+        let target = target.to_lowercase();
         let mut alike = names
             .enumerate()
-            .filter(|(_, name)| name.to_lowercase() == wanted);
+            .filter(|(_, name)| name.to_lowercase() == target);
         alike
             .next()
             .filter(|_| alike.next().is_none())
@@ -75,12 +75,12 @@ pub fn find_name<'a>(names: impl Iterator<Item = &'a str> + Clone, wanted: &str)
 }
 
 /// Returns a message suffix that suggests a similar name, or an empty string.
-pub fn suggestion<'a>(names: impl Iterator<Item = &'a str>, wanted: &str) -> String {
-    let wanted = crate::excerpt(wanted).to_lowercase();
-    let distances = names.map(|name| (strsim::osa_distance(&name.to_lowercase(), &wanted), name));
+pub fn suggestion<'a>(names: impl Iterator<Item = &'a str>, target: &str) -> String {
+    let target = crate::excerpt(target).to_lowercase();
+    let distances = names.map(|name| (strsim::osa_distance(&name.to_lowercase(), &target), name));
     let closest = distances
         .min()
-        .filter(|(distance, _)| *distance <= wanted.len() / 3);
+        .filter(|(distance, _)| *distance <= target.len() / 3);
     closest.map_or(String::new(), |(_, name)| {
         format!("; did you mean {}?", quote(name))
     })

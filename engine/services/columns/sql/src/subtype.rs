@@ -256,11 +256,11 @@ impl SqlType {
         let (Subtype::Numeric, Value::Int(number)) = (self.subtype, value) else {
             return self.ty.show(value);
         };
-        let (digits, places) = without_zeros(untagged(*number), self.ty.scale());
-        let mut text = Type::Decimal(Type::MAX_DIGITS, places).show(&Value::Int(digits));
+        let (digits, scale) = without_zeros(untagged(*number), self.ty.scale());
+        let mut text = Type::Decimal(Type::MAX_DIGITS, scale).show(&Value::Int(digits));
 
-        let zeros = self.scale_of(*number).saturating_sub(places);
-        if places == 0 && zeros > 0 {
+        let zeros = self.scale_of(*number).saturating_sub(scale);
+        if scale == 0 && zeros > 0 {
             text.push('.');
         }
         text + &"0".repeat(zeros.into())

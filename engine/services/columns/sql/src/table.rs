@@ -32,9 +32,9 @@ impl Table {
     /// Refines the types of the columns.
     #[must_use]
     pub fn with_subtypes(self, subtypes: Vec<Subtype>) -> Table {
-        let places = (0..self.fields.len()).zip(subtypes).collect();
+        let projection = (0..self.fields.len()).zip(subtypes).collect();
         Table {
-            rows: Arc::new(Projected(self.rows, places)),
+            rows: Arc::new(Projected(self.rows, projection)),
             ..self
         }
     }
@@ -53,10 +53,10 @@ impl Table {
                 (at, self.rows.subtype(at)),
             )
         };
-        let (fields, places) = columns.iter().cloned().chain(hidden).map(column).unzip();
+        let (fields, projection) = columns.iter().cloned().chain(hidden).map(column).unzip();
         Table {
             fields,
-            rows: Arc::new(Projected(self.rows, places)),
+            rows: Arc::new(Projected(self.rows, projection)),
             ..self
         }
     }
@@ -74,7 +74,7 @@ pub trait Rows: Debug + Send + Sync {
     fn pieces(&self) -> usize;
 
     /// Returns the number of rows in a row group, including invisible ones.
-    fn rows(&self, piece: usize) -> usize;
+    fn rows(&self, row_group: usize) -> usize;
 
     /// Returns the refinement of a column's type.
     fn subtype(&self, _column: usize) -> Subtype {
@@ -82,12 +82,12 @@ pub trait Rows: Debug + Send + Sync {
     }
 
     /// Returns the bounds of a column in a row group, if known.
-    fn zone(&self, _piece: usize, _column: usize) -> Option<Zone> {
+    fn zone(&self, _row_group: usize, _column: usize) -> Option<Zone> {
         None
     }
 
     /// Returns the rows of a row group that are visible in this version, or `None` if all are.
-    fn visible(&self, _files: &mut dyn Files, _piece: usize) -> Result<Option<Bitmap>> {
+    fn visible(&self, _files: &mut dyn Files, _row_group: usize) -> Result<Option<Bitmap>> {
         Ok(None)
     }
 
@@ -95,7 +95,7 @@ pub trait Rows: Debug + Send + Sync {
     fn read(
         &self,
         files: &mut dyn Files,
-        piece: usize,
+        row_group: usize,
         column: usize,
         mask: Option<&Bitmap>,
     ) -> Result<Array>;
@@ -164,24 +164,24 @@ impl Zone {
         let bounds: Option<(Value, Value)> = match array {
             Array::Int(array) => array
                 .min_max_ignore_nan_kernel()
-                .map(|(least, most)| (least.into(), most.into())),
+                .map(|(least, max)| (least.into(), max.into())),
             Array::Text(array) => array
                 .min_ignore_nan_kernel()
                 .zip(array.max_ignore_nan_kernel())
-                .map(|(least, most)| (Value::Text(least.into()), Value::Text(most.into()))),
+                .map(|(least, max)| (Value::Text(least.into()), Value::Text(max.into()))),
             _ => {
                 let rows = || (0..array.len()).filter(|row| !array.is_null(*row));
-                let order = |one: &usize, other: &usize| array.compare(*one, *other);
+                let order = |left: &usize, other: &usize| array.compare(*left, *other);
                 rows()
                     .min_by(order)
                     .zip(rows().max_by(order))
-                    .map(|(least, most)| (array.get(least), array.get(most)))
+                    .map(|(least, max)| (array.get(least), array.get(max)))
             }
         };
-        let (least, most) = bounds.unwrap_or_default();
+        let (least, max) = bounds.unwrap_or_default();
         Zone {
             least,
-            most,
+            most: max,
             has_nulls: array.validity().is_some(),
         }
     }
@@ -196,18 +196,18 @@ impl Rows for InMemory {
         self.0.len()
     }
 
-    fn rows(&self, piece: usize) -> usize {
-        self.0[piece].rows
+    fn rows(&self, row_group: usize) -> usize {
+        self.0[row_group].rows
     }
 
     fn read(
         &self,
         _: &mut dyn Files,
-        piece: usize,
+        row_group: usize,
         column: usize,
         mask: Option<&Bitmap>,
     ) -> Result<Array> {
-        let array = &self.0[piece].columns[column];
+        let array = &self.0[row_group].columns[column];
         Ok(mask.map_or_else(|| array.clone(), |mask| array.filter(mask)))
     }
 }
@@ -221,30 +221,30 @@ impl Rows for Projected {
         self.0.pieces()
     }
 
-    fn rows(&self, piece: usize) -> usize {
-        self.0.rows(piece)
+    fn rows(&self, row_group: usize) -> usize {
+        self.0.rows(row_group)
     }
 
     fn subtype(&self, column: usize) -> Subtype {
         self.1[column].1
     }
 
-    fn zone(&self, piece: usize, column: usize) -> Option<Zone> {
-        self.0.zone(piece, self.1[column].0)
+    fn zone(&self, row_group: usize, column: usize) -> Option<Zone> {
+        self.0.zone(row_group, self.1[column].0)
     }
 
-    fn visible(&self, files: &mut dyn Files, piece: usize) -> Result<Option<Bitmap>> {
-        self.0.visible(files, piece)
+    fn visible(&self, files: &mut dyn Files, row_group: usize) -> Result<Option<Bitmap>> {
+        self.0.visible(files, row_group)
     }
 
     fn read(
         &self,
         files: &mut dyn Files,
-        piece: usize,
+        row_group: usize,
         column: usize,
         mask: Option<&Bitmap>,
     ) -> Result<Array> {
-        self.0.read(files, piece, self.1[column].0, mask)
+        self.0.read(files, row_group, self.1[column].0, mask)
     }
 }
 
@@ -257,30 +257,32 @@ pub(crate) struct Series {
 }
 
 impl Series {
-    const PIECE: usize = 1 << 16;
+    const ROW_GROUP_ROWS: usize = 1 << 16;
 }
 
 impl Rows for Series {
     fn pieces(&self) -> usize {
-        self.count.div_ceil(Self::PIECE)
+        self.count.div_ceil(Self::ROW_GROUP_ROWS)
     }
 
-    fn rows(&self, piece: usize) -> usize {
-        Self::PIECE.min(self.count - piece * Self::PIECE)
+    fn rows(&self, row_group: usize) -> usize {
+        Self::ROW_GROUP_ROWS.min(self.count - row_group * Self::ROW_GROUP_ROWS)
     }
 
     fn read(
         &self,
         _: &mut dyn Files,
-        piece: usize,
+        row_group: usize,
         _: usize,
         mask: Option<&Bitmap>,
     ) -> Result<Array> {
         let number = |row: usize| {
-            self.first
-                .wrapping_add(self.step.wrapping_mul((piece * Self::PIECE + row) as i64))
+            self.first.wrapping_add(
+                self.step
+                    .wrapping_mul((row_group * Self::ROW_GROUP_ROWS + row) as i64),
+            )
         };
-        let array = Array::ints((0..self.rows(piece)).map(number).collect());
+        let array = Array::ints((0..self.rows(row_group)).map(number).collect());
         Ok(mask.map_or_else(|| array.clone(), |mask| array.filter(mask)))
     }
 }

@@ -81,8 +81,11 @@ impl Type {
         }
     }
 
-    pub(crate) fn out_of_range(self, what: &str) -> Error {
-        ErrorKind::Range.because(format!("{} is out of range for {self}", excerpt(what)))
+    pub(crate) fn out_of_range(self, description: &str) -> Error {
+        ErrorKind::Range.because(format!(
+            "{} is out of range for {self}",
+            excerpt(description)
+        ))
     }
 
     /// Formats a value of this type. Null produces no output.
@@ -233,8 +236,8 @@ impl Digits<'_> {
 
     /// Converts to an integer at this scale, rounding half away from zero. Returns `None` if there are too many digits.
     fn at_scale(&self, scale: u8) -> Option<i128> {
-        let kept = self.whole.len() as i64 + i64::from(self.exponent) + i64::from(scale);
-        let Ok(kept) = usize::try_from(kept) else {
+        let retained = self.whole.len() as i64 + i64::from(self.exponent) + i64::from(scale);
+        let Ok(retained) = usize::try_from(retained) else {
             return Some(0);
         };
         let mut digits = self
@@ -243,7 +246,7 @@ impl Digits<'_> {
             .chain(self.fraction.bytes())
             .map(|digit| i128::from(digit - b'0'));
         let mut number = 0;
-        for _ in 0..kept {
+        for _ in 0..retained {
             if number >= power(Type::MAX_DIGITS - 1) {
                 return None;
             }

@@ -91,8 +91,8 @@ impl Type {
     }
 
     /// Returns the decimal type with these digits before and after the point, capped at the maximum precision.
-    pub fn decimal(whole: u8, scale: u8) -> Type {
-        Type::Decimal((whole + scale).clamp(1, Type::MAX_DIGITS), scale)
+    pub fn decimal(integer_digits: u8, scale: u8) -> Type {
+        Type::Decimal((integer_digits + scale).clamp(1, Type::MAX_DIGITS), scale)
     }
 
     /// Returns the type that can hold the values of both types.

@@ -62,9 +62,9 @@ impl Value {
 }
 
 /// Orders numbers as SQL does: both zeros are equal, and NaN is equal to itself and larger than all others.
-pub(crate) fn order_floats(one: f64, other: f64) -> Ordering {
-    one.partial_cmp(&other)
-        .unwrap_or_else(|| one.is_nan().cmp(&other.is_nan()))
+pub(crate) fn order_floats(left: f64, other: f64) -> Ordering {
+    left.partial_cmp(&other)
+        .unwrap_or_else(|| left.is_nan().cmp(&other.is_nan()))
 }
 
 /// Returns an integer that is ordered as the number is in SQL.
@@ -87,10 +87,10 @@ impl Ord for Value {
             Value::Null => 4,
         };
         match (self, other) {
-            (Value::Bool(one), Value::Bool(other)) => one.cmp(other),
-            (Value::Int(one), Value::Int(other)) => one.cmp(other),
-            (Value::Float(one), Value::Float(other)) => order_floats(*one, *other),
-            (Value::Text(one), Value::Text(other)) => one.cmp(other),
+            (Value::Bool(left), Value::Bool(other)) => left.cmp(other),
+            (Value::Int(left), Value::Int(other)) => left.cmp(other),
+            (Value::Float(left), Value::Float(other)) => order_floats(*left, *other),
+            (Value::Text(left), Value::Text(other)) => left.cmp(other),
             _ => rank(self).cmp(&rank(other)),
         }
     }

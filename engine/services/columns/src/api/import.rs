@@ -115,9 +115,9 @@ fn choice<T: Copy>(
     name: &'static str,
     choices: &[(&str, T)],
 ) -> Result<Option<T>, Problem> {
-    let unknown = |given| {
+    let unknown = |value| {
         Problem::bad_request(format!(
-            "query parameter `{name}` must be one of {}, not `{given}`",
+            "query parameter `{name}` must be one of {}, not `{value}`",
             choices
                 .iter()
                 .map(|(word, _)| *word)
@@ -127,12 +127,12 @@ fn choice<T: Copy>(
     };
     query
         .text(name)?
-        .map(|given| {
+        .map(|value| {
             choices
                 .iter()
-                .find(|(word, _)| *word == given)
+                .find(|(word, _)| *word == value)
                 .map(|(_, chosen)| *chosen)
-                .ok_or_else(|| unknown(given))
+                .ok_or_else(|| unknown(value))
         })
         .transpose()
 }

@@ -10,7 +10,7 @@ use holdfast_api::{
     Parts, Problem, ProblemKind as P, Typed,
     backend::READ,
     idempotency::IdempotencyKey,
-    table::{Call, Kind, Parameter, Path, Place, Service},
+    table::{Call, Kind, Parameter, ParameterLocation, Path, Service},
 };
 use holdfast_columnar::{
     Key,
@@ -58,7 +58,7 @@ const DEFINITION: Service = Service {
             label: "columns",
             parameters: &[Parameter {
                 name: "table",
-                place: Place::Path,
+                place: ParameterLocation::Path,
                 kind: Kind::Text,
                 about: "The table name, in SQL syntax.",
             }],

@@ -96,7 +96,7 @@ enum SqlAnswer {
     Change(ChangeReply),
 }
 
-const ANSWER: table::Reply = table::Reply {
+const SQL_REPLY: table::Reply = table::Reply {
     status: 200,
     content: Content::Formats {
         json: schema_of::<SqlAnswer>(),
@@ -122,7 +122,7 @@ pub(super) const QUERY: Operation = Operation {
     ],
     types: None,
     request: None,
-    reply: ANSWER,
+    reply: SQL_REPLY,
     refusals: OF_READS,
     run: |call| Box::pin(query(call)),
 };
@@ -145,7 +145,7 @@ pub(super) const SQL: Operation = Operation {
     }),
     refusals: OF_CHANGES,
     types: None,
-    reply: ANSWER,
+    reply: SQL_REPLY,
     run: |call| Box::pin(statements(call)),
 };
 
@@ -293,10 +293,10 @@ async fn run(
         session.execute_last(&last).await?
     };
     let mut response = match reply {
-        Reply::Rows(answer) => {
+        Reply::Rows(stream) => {
             let (encoder, media_type) =
-                encoder(format, Dialect::Postgres, &answer.fields, &answer.types)?;
-            let mut response = Response::new(answer.into_body(encoder).await?);
+                encoder(format, Dialect::Postgres, &stream.fields, &stream.types)?;
+            let mut response = Response::new(stream.into_body(encoder).await?);
             // Commit only now, so that a failed query rolls back the preceding statements.
             session.end().await?;
             response

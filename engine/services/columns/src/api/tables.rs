@@ -79,7 +79,7 @@ operations! {
     /// Lists the tables.
     List: ListRequest => ListReply, at "/v1/columns/tables", by list,
         Operation::read::<Self>("columnsList", READS, "List tables", "All tables.")
-            .refusing(OF_READS)
+            .with_errors(OF_READS)
             .verb("list", &[]),
         header: "BYTES\tFILES\tNAME\tROWS\tVERSION";
 
@@ -91,17 +91,17 @@ operations! {
             "Show a table's columns, size and versions",
             "The table.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("show", &[]),
         show: show_show;
 }
 
-async fn list(asked: RequestContext<'_>, _: ListRequest) -> HandlerResult<ListReply> {
-    let catalog = columns(asked.parts)?
+async fn list(context: RequestContext<'_>, _: ListRequest) -> HandlerResult<ListReply> {
+    let catalog = columns(context.parts)?
         .snapshot(Consistency::Linearizable)
         .await
         .map_err(problem)?;
-    let catalog = visible(&asked.identity, catalog);
+    let catalog = visible(&context.identity, catalog);
     Ok(ListReply {
         tables: user_tables(&catalog)
             .map(|(name, table)| summary(name, table))
@@ -138,14 +138,14 @@ pub struct TableReply {
 }
 
 async fn handle_show(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: TableRequest,
 ) -> HandlerResult<TableReply> {
-    let catalog = columns(asked.parts)?
+    let catalog = columns(context.parts)?
         .snapshot(Consistency::Linearizable)
         .await
         .map_err(problem)?;
-    let catalog = visible(&asked.identity, catalog);
+    let catalog = visible(&context.identity, catalog);
     let (name, table) = catalog
         .find(&table_name(&request.table).within(Name::PUBLIC))
         .map_err(problem)?;

@@ -144,12 +144,16 @@ type Texts = BTreeMap<(i64, i64), String>;
 
 fn of_catalog(scene: &Scene, name: &str, count: usize) -> Option<ExternalFunction> {
     let lookup = |parameters: &[SqlType], texts: Texts| {
-        let has_place = parameters.get(1) == Some(&INT) && count > 1;
+        let has_position = parameters.get(1) == Some(&INT) && count > 1;
         ExternalFunction::new(name, &parameters[..count], TEXT, move |call| {
             Ok(texts
                 .get(&(
                     call[0].int() as i64,
-                    if has_place { call[1].int() as i64 } else { 0 },
+                    if has_position {
+                        call[1].int() as i64
+                    } else {
+                        0
+                    },
                 ))
                 .cloned()
                 .into())
@@ -166,7 +170,7 @@ fn of_catalog(scene: &Scene, name: &str, count: usize) -> Option<ExternalFunctio
         collect(|relation, texts| {
             texts.extend(
                 postgres::comments(relation)
-                    .map(|(place, text)| ((relation.oid, place), text.to_owned())),
+                    .map(|(position, text)| ((relation.oid, position), text.to_owned())),
             )
         })
     };
@@ -250,7 +254,7 @@ fn add_indexes(relation: Relation<'_>, texts: &mut Texts) {
         texts.extend(
             (1..)
                 .zip(relation.key_columns(key))
-                .map(|(place, (_, column))| ((oid, place), quote(&column.field.name))),
+                .map(|(position, (_, column))| ((oid, position), quote(&column.field.name))),
         );
     }
 }

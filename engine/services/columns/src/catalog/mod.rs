@@ -130,7 +130,7 @@ impl Names {
 
 /// Something that a statement needs and that only its session can fetch.
 #[derive(Clone, Copy)]
-pub(crate) enum Wanted {
+pub(crate) enum Dependency {
     /// The table of another service, by its index in the node's list.
     Table(usize),
     /// Whether all nodes support [`columnar::Details`].
@@ -165,7 +165,7 @@ pub(crate) struct SceneState {
     /// Whether the statement has a call of `set_config`, and the calls that have run.
     pub sets_config: Cell<bool>,
     pub config_calls: Arc<Mutex<Vec<ConfigCall>>>,
-    pub wanted: Cell<Option<Wanted>>,
+    pub missing: Cell<Option<Dependency>>,
     /// The loaded tables of other services.
     own: BTreeMap<usize, Table>,
     is_upgraded: Option<bool>,
@@ -205,7 +205,7 @@ impl Scene {
         self.state
             .is_upgraded
             .or_else(|| has_details().then_some(true))
-            .ok_or_else(|| self.want(Wanted::Upgrade))
+            .ok_or_else(|| self.want(Dependency::Upgrade))
     }
 
     /// Returns whether a `numeric` without a precision may be stored with its scale. Earlier members would misread it.
@@ -213,24 +213,24 @@ impl Scene {
         let is_known = self.columns.stores_scales.load(Ordering::Relaxed);
         (is_known.then_some(true))
             .or(self.state.stores_scales)
-            .ok_or_else(|| self.want(Wanted::Scales))
+            .ok_or_else(|| self.want(Dependency::Scales))
     }
 
     /// Ends the attempt, so that the session can fetch something and try again.
-    fn want(&self, wanted: Wanted) -> sql::Error {
-        self.state.wanted.set(Some(wanted));
+    fn want(&self, dependency: Dependency) -> sql::Error {
+        self.state.missing.set(Some(dependency));
         ErrorKind::Unavailable.because("the statement needs data that has not been loaded yet")
     }
 
-    pub async fn fetch(&mut self, wanted: Wanted, memory: &mut Reservation) -> Result<()> {
+    pub async fn fetch(&mut self, dependency: Dependency, memory: &mut Reservation) -> Result<()> {
         let columns = self.columns.clone();
-        let wanted = match wanted {
-            Wanted::Table(index) => index,
-            Wanted::Upgrade => {
+        let dependency = match dependency {
+            Dependency::Table(index) => index,
+            Dependency::Upgrade => {
                 self.state.is_upgraded = Some(columns.is_upgraded().await);
                 return Ok(());
             }
-            Wanted::Scales => {
+            Dependency::Scales => {
                 let is_supported = columns.supports(sql::SCALES_SINCE).await;
                 columns
                     .stores_scales
@@ -239,7 +239,7 @@ impl Scene {
                 return Ok(());
             }
         };
-        let (own, mut batches, mut last) = (&columns.own[wanted], Vec::new(), None);
+        let (own, mut batches, mut last) = (&columns.own[dependency], Vec::new(), None);
         self.names.identity.check(own.scope).map_err(error_of)?;
         loop {
             let mut rows = (own.page)(last).await.map_err(error_of)?;
@@ -249,7 +249,7 @@ impl Scene {
             last = rows.pop();
             if last.is_none() {
                 self.state.own.insert(
-                    wanted,
+                    dependency,
                     Table::in_memory(format!("{OWN}.{}", own.name), own.fields.clone(), batches),
                 );
                 return Ok(());
@@ -316,7 +316,7 @@ impl sql::Catalog for Scene {
                 .own
                 .get(&at)
                 .cloned()
-                .ok_or_else(|| self.want(Wanted::Table(at))),
+                .ok_or_else(|| self.want(Dependency::Table(at))),
             None => system::table(self, &full)
                 .ok_or_else(|| ErrorKind::NoTable.because(format!("table {name} does not exist"))),
         }
@@ -341,7 +341,7 @@ impl sql::Catalog for Scene {
             .keys
             .iter()
             .find(|key| key.kind == sql::command::KeyKind::Primary);
-        key.map(|key| schema.places(&key.columns))
+        key.map(|key| schema.column_indexes(&key.columns))
             .unwrap_or_default()
     }
 

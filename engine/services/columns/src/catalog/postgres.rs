@@ -94,9 +94,9 @@ fn collation(ty: SqlType) -> i64 {
     }
 }
 
-fn attribute(relation: i64, place: i64, name: &str, ty: SqlType) -> Row {
+fn attribute(relation: i64, position: i64, name: &str, ty: SqlType) -> Row {
     row![
-        attrelid: relation, attnum: place, attname: name, atttypid: i64::from(ty.oid()), atttypmod: i64::from(ty.modifier()),
+        attrelid: relation, attnum: position, attname: name, atttypid: i64::from(ty.oid()), atttypmod: i64::from(ty.modifier()),
         attlen: i64::from(binary::size_of(ty)), attndims: i64::from(ty.element().is_some()), attcollation: collation(ty),
     ]
 }
@@ -149,7 +149,7 @@ pub(super) fn rows(scene: &Scene, table: &str) -> Vec<Row> {
                 relkind: if table.is_view { "v" } else { "r" }, relnatts: table.columns.len() as i64,
             ]
         })),
-        "pg_attribute" => Vec::from_iter(system::listed().flat_map(|table| (1..).zip(&table.columns).map(|(place, (name, ty, _))| attribute(table.oid, place, name, *ty)))),
+        "pg_attribute" => Vec::from_iter(system::listed().flat_map(|table| (1..).zip(&table.columns).map(|(position, (name, ty, _))| attribute(table.oid, position, name, *ty)))),
         _ => Vec::new(),
     };
     for relation in scene.relations() {
@@ -197,7 +197,7 @@ fn add_relation(scene: &Scene, table: &str, relation: Relation<'_>, rows: &mut V
         Some((Identity::ByDefault, _)) => "d",
         _ => "",
     };
-    let default_oid = |place: i64| (oid * 2000 + place) % i64::from(i32::MAX);
+    let default_oid = |position: i64| (oid * 2000 + position) % i64::from(i32::MAX);
     let mut add = |row: Row| rows.push(row);
     match (table, &details.view, details.sequence) {
         ("pg_class", view, _) => {
@@ -213,17 +213,17 @@ fn add_relation(scene: &Scene, table: &str, relation: Relation<'_>, rows: &mut V
                 relhasindex: has_keys, relhasrules: view.is_some(), relpersistence: if scene.names.is_temporary(name) { "t" } else { "p" },
             ]);
         }
-        ("pg_attribute", ..) => relation.columns().for_each(|(place, column)| {
+        ("pg_attribute", ..) => relation.columns().for_each(|(position, column)| {
             let identity = identity_of(column.id);
             let own = row![attnotnull: !column.field.nullable, atthasdef: column.default.is_some() && identity.is_empty(), attidentity: identity];
-            add([attribute(oid, place, &column.field.name, schema.type_of(column)), own].concat());
+            add([attribute(oid, position, &column.field.name, schema.type_of(column)), own].concat());
         }),
         ("pg_attrdef", ..) => {
-            for (place, column) in relation.columns().filter(|(_, column)| column.default.is_some() && identity_of(column.id).is_empty()) {
-                add(row![oid: default_oid(place), adrelid: oid, adnum: place, adbin: column.default.clone()]);
+            for (position, column) in relation.columns().filter(|(_, column)| column.default.is_some() && identity_of(column.id).is_empty()) {
+                add(row![oid: default_oid(position), adrelid: oid, adnum: position, adbin: column.default.clone()]);
             }
         }
-        ("pg_description", ..) => comments(relation).for_each(|(place, comment)| add(row![objoid: oid, objsubid: place, description: comment])),
+        ("pg_description", ..) => comments(relation).for_each(|(position, comment)| add(row![objoid: oid, objsubid: position, description: comment])),
         ("pg_depend", view, _) => {
             for source in view.iter().flat_map(|view| view.dependencies()).filter_map(|source| scene.oid_of(source)) {
                 add(row![classid: PG_REWRITE, objid: relation.rule_oid(), refobjid: source, deptype: "n"]);
@@ -231,12 +231,12 @@ fn add_relation(scene: &Scene, table: &str, relation: Relation<'_>, rows: &mut V
             if view.is_some() {
                 add(row![classid: PG_REWRITE, objid: relation.rule_oid(), refobjid: oid, deptype: "i"]);
             }
-            for (place, column) in relation.columns() {
+            for (position, column) in relation.columns() {
                 if let Some(sequence) = details.column(column.id).identity.as_ref().and_then(|(_, name)| scene.oid_of(name)) {
                     let kind = if identity_of(column.id).is_empty() { "a" } else { "i" };
-                    add(row![classid: PG_CLASS, objid: sequence, refobjid: oid, refobjsubid: place, deptype: kind]);
+                    add(row![classid: PG_CLASS, objid: sequence, refobjid: oid, refobjsubid: position, deptype: kind]);
  if kind == "a" && column.default.is_some() {
- add(row![classid: PG_ATTRDEF, objid: default_oid(place), refobjid: sequence, deptype: "n"]);
+ add(row![classid: PG_ATTRDEF, objid: default_oid(position), refobjid: sequence, deptype: "n"]);
  }
                 }
             }
@@ -262,11 +262,11 @@ fn add_relation(scene: &Scene, table: &str, relation: Relation<'_>, rows: &mut V
 pub(super) fn comments(relation: Relation<'_>) -> impl Iterator<Item = (i64, &str)> {
     let columns = relation
         .columns()
-        .map(move |(place, column)| (place, &relation.details.column(column.id).comment));
+        .map(move |(position, column)| (position, &relation.details.column(column.id).comment));
     [(0, &relation.details.comment)]
         .into_iter()
         .chain(columns)
-        .filter_map(|(place, comment)| Some((place, comment.as_deref()?)))
+        .filter_map(|(position, comment)| Some((position, comment.as_deref()?)))
 }
 
 /// Adds the rows about the keys and checks of a relation.
@@ -274,21 +274,21 @@ fn add_parts(table: &str, relation: Relation<'_>, rows: &mut Vec<Row>) {
     let (name, namespace) = (relation.name, schema_oid(&relation.name.schema));
     for (oid, key) in relation.keys() {
         let (columns, count) = (|| relation.key_columns(key), key.columns.len() as i64);
-        let (places, zeros) = (
-            || list(columns().map(|(place, _)| place)),
+        let (positions, zeros) = (
+            || list(columns().map(|(position, _)| position)),
             || list(columns().map(|_| 0)),
         );
         match table {
             "pg_class" => rows.push(row![oid: oid, relname: &*key.name, relnamespace: namespace, relkind: "i", relam: 403i64, relnatts: count]),
-            "pg_attribute" => rows.extend((1..).zip(columns()).map(|(place, (_, column))| attribute(oid, place, &column.field.name, relation.schema.type_of(column)))),
+            "pg_attribute" => rows.extend((1..).zip(columns()).map(|(position, (_, column))| attribute(oid, position, &column.field.name, relation.schema.type_of(column)))),
             "pg_index" => rows.push(row![
                 indexrelid: oid, indrelid: relation.oid, indnatts: count, indnkeyatts: count, indisprimary: key.kind == KeyKind::Primary,
-                indkey: places(), indcollation: zeros(), indclass: zeros(), indoption: zeros(),
+                indkey: positions(), indcollation: zeros(), indclass: zeros(), indoption: zeros(),
             ]),
             "pg_indexes" => rows.push(row![schemaname: &*name.schema, tablename: &*name.table, indexname: &*key.name, indexdef: index_definition(relation, key)]),
             "pg_constraint" if key.kind != KeyKind::Index => rows.push(row![
                 oid: oid, conname: &*key.name, connamespace: namespace, contype: if key.kind == KeyKind::Primary { "p" } else { "u" },
-                conrelid: relation.oid, conindid: oid, connoinherit: true, conkey: places(),
+                conrelid: relation.oid, conindid: oid, connoinherit: true, conkey: positions(),
             ]),
             _ => {}
         }

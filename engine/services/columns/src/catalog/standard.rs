@@ -47,8 +47,8 @@ pub(super) fn rows(scene: &Scene, table: &str) -> Vec<Row> {
                 };
                 rows.push(of_table(row![table_type: kind, is_insertable_into: yes_or_no(is_table)]));
             }
-            ("columns", ..) if is_listed => rows.extend(relation.columns().map(|(place, column)| {
-                let own = row![ordinal_position: place, udt_catalog: database, is_updatable: yes_or_no(is_table)];
+            ("columns", ..) if is_listed => rows.extend(relation.columns().map(|(position, column)| {
+                let own = row![ordinal_position: position, udt_catalog: database, is_updatable: yes_or_no(is_table)];
                 of_table([own, of_column(relation, column), of_type(relation.schema.type_of(column))].concat())
             })),
             ("views", Some(view), _) if is_listed => rows.push(of_table(row![view_definition: format!("{};", view.sql)])),
@@ -64,9 +64,9 @@ pub(super) fn rows(scene: &Scene, table: &str) -> Vec<Row> {
             ("check_constraints", ..) => rows.extend(details.checks.iter().map(|(name, sql)| of_constraint(name, row![check_clause: &**sql]))),
             ("key_column_usage" | "constraint_column_usage", ..) => {
                 for key in keys {
-                    rows.extend((1i64..).zip(relation.key_columns(key)).map(|(place, (_, column))| {
+                    rows.extend((1i64..).zip(relation.key_columns(key)).map(|(position, (_, column))| {
                         let mut row = row![column_name: &*column.field.name];
-                        row.extend((table == "key_column_usage").then(|| ("ordinal_position", place.into())));
+                        row.extend((table == "key_column_usage").then(|| ("ordinal_position", position.into())));
                         of_constraint(&key.name, of_table(row))
                     }));
                 }

@@ -169,7 +169,7 @@ impl<'a> Relation<'a> {
     /// Returns the columns of a key with their positions in the table.
     pub fn key_columns(self, key: &UniqueKey) -> impl Iterator<Item = (i64, &'a Column)> + use<'a> {
         self.schema
-            .places(&key.columns)
+            .column_indexes(&key.columns)
             .into_iter()
             .map(move |at| (at as i64 + 1, &self.schema.columns[at]))
     }
@@ -248,10 +248,10 @@ fn rows(scene: &Scene, schema: &str, table: &str) -> Vec<Row> {
         })),
         _ => {
             for relation @ Relation { name, schema, details, .. } in relations {
-                rows.extend(relation.columns().map(|(place, column)| {
+                rows.extend(relation.columns().map(|(ordinal, column)| {
                     row![
                         database: scene.spelt(&name.schema), table: &*name.table, name: &*column.field.name,
-                        type: type_name(&column.field, schema.type_of(column)), position: place,
+                        type: type_name(&column.field, schema.type_of(column)), position: ordinal,
                         comment: details.column(column.id).comment.clone().unwrap_or_default(),
                     ]
                 }));

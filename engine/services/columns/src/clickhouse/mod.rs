@@ -11,7 +11,7 @@ use crate::{
     input::{Input, unpacked},
     job::JobLimits,
     output::encoder,
-    session::{Reply, Request as Asked, Session},
+    session::{Reply, Request as SessionRequest, Session},
     spool::Spool,
 };
 use holdfast_api::{
@@ -54,14 +54,14 @@ const fn operation(method: Method, id: &'static str, access: Access, run: table:
 const PING: Operation = operation(Method::GET, "clickhousePing", Access::Probe, |_| {
     Box::pin(async { Ok(Response::new(ReplyBody::full("Ok.\n"))) })
 });
-const ANSWER: table::Run =
-    |call| Box::pin(async { Ok(answer(call).await.unwrap_or_else(error_response)) });
-const GET: Operation = operation(Method::GET, "clickhouseRead", Access::Scope(READS), ANSWER);
+const HANDLER: table::Run =
+    |call| Box::pin(async { Ok(handle(call).await.unwrap_or_else(error_response)) });
+const GET: Operation = operation(Method::GET, "clickhouseRead", Access::Scope(READS), HANDLER);
 const POST: Operation = operation(
     Method::POST,
     "clickhouseQuery",
     Access::Scope(READS),
-    ANSWER,
+    HANDLER,
 );
 
 /// The routes of the ClickHouse listener. Its dispatcher needs the node's [`Columns`] among its parts.
@@ -232,7 +232,7 @@ async fn read(
         .await
 }
 
-async fn answer(mut call: Call<'_>) -> Result<Response<ReplyBody>> {
+async fn handle(mut call: Call<'_>) -> Result<Response<ReplyBody>> {
     let columns = call
         .parts
         .get::<Columns>()
@@ -257,7 +257,7 @@ async fn answer(mut call: Call<'_>) -> Result<Response<ReplyBody>> {
     }
     let query = parameters.remove("query").unwrap_or_default();
     let database = parameters.remove("database");
-    let (values, given) = parameters
+    let (values, overrides) = parameters
         .into_iter()
         .partition(|(name, _)| name.starts_with("param_"));
 
@@ -273,7 +273,7 @@ async fn answer(mut call: Call<'_>) -> Result<Response<ReplyBody>> {
         session.read_only();
     }
     let mut settings = RequestSettings::default();
-    settings.apply(&mut session, given)?;
+    settings.apply(&mut session, overrides)?;
 
     let (sql, body, start) = read(&columns, &mut call, query).await?;
     let mut statements = session
@@ -284,7 +284,7 @@ async fn answer(mut call: Call<'_>) -> Result<Response<ReplyBody>> {
     };
     settings.apply(&mut session, parsed.settings.into_iter().collect())?;
 
-    let request = Asked::from(parsed.command);
+    let request = SessionRequest::from(parsed.command);
     let inserted = match &*request.command {
         Command::Basic(Statement::CopyIn(target, _)) => Some(&target.table),
         Command::Write(write) if write.tag().starts_with("INSERT") => Some(&write.table),
@@ -314,17 +314,20 @@ async fn answer(mut call: Call<'_>) -> Result<Response<ReplyBody>> {
         }
         _ => None,
     };
-    let (mut response, written) = match session.execute_last(&Asked { input, ..request }).await? {
+    let (mut response, written) = match session
+        .execute_last(&SessionRequest { input, ..request })
+        .await?
+    {
         Reply::Done(_, rows) => (Response::new(ReplyBody::Full(None)), rows.unwrap_or(0)),
-        Reply::Rows(answer) => {
+        Reply::Rows(stream) => {
             let format = parsed
                 .format
                 .as_deref()
                 .or(settings.default_format.as_deref())
                 .unwrap_or("TabSeparated");
             let (encoder, media_type) =
-                encoder(format, Dialect::ClickHouse, &answer.fields, &answer.types)?;
-            let mut response = Response::new(answer.into_body(encoder).await?);
+                encoder(format, Dialect::ClickHouse, &stream.fields, &stream.types)?;
+            let mut response = Response::new(stream.into_body(encoder).await?);
             response
                 .headers_mut()
                 .insert(header::CONTENT_TYPE, HeaderValue::from_static(media_type));

@@ -24,7 +24,7 @@ pub(crate) enum ReplacementScope {
 /// Returns the expression that numbers the rows of table `t`, such that row 1 replaces the others in its scope.
 fn rank(schema: &Schema, scope: ReplacementScope) -> String {
     let names = |ids: &[u32]| -> Vec<String> {
-        let indexes = schema.places(ids).into_iter();
+        let indexes = schema.column_indexes(ids).into_iter();
         indexes
             .map(|index| quote(&schema.columns[index].field.name))
             .collect()

@@ -68,7 +68,7 @@ impl Reading {
                         .as_deref()
                         .and_then(|exact| exact.strip_suffix(".000000000"))
                     {
-                        Some(whole) => (ty.read(whole)?, false),
+                        Some(integer) => (ty.read(integer)?, false),
                         None => return Err(misfit("")),
                     },
                     // The scale is dropped again unless the column has no precision.

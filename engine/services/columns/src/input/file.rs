@@ -2,7 +2,7 @@
 
 use super::{
     BoxedRecords, Import, READ_BYTES, Report,
-    guess::Guess,
+    infer::Guess,
     json::Objects,
     layout::{Layout, has_objects, table_layout, window_of},
     packing::unpack,

@@ -18,7 +18,7 @@ pub(super) struct Objects<'a> {
     line: u64,
     bytes: Vec<u8>,
     names: Vec<String>,
-    places: BTreeMap<String, usize>,
+    indexes: BTreeMap<String, usize>,
     /// Whether a single-line object has been seen. A malformed object then ends with its line, so that parsing can
     /// resume at the next one.
     has_lines: bool,
@@ -49,7 +49,7 @@ impl<'a> Objects<'a> {
             input,
             line: 1,
             bytes: Vec::new(),
-            places: names.iter().cloned().zip(0..).collect(),
+            indexes: names.iter().cloned().zip(0..).collect(),
             names,
             has_lines: false,
         }
@@ -112,11 +112,11 @@ impl Records for Objects<'_> {
         let members = serde_json::Deserializer::from_str(&text)
             .deserialize_map(Members)
             .unwrap_or_else(|error| {
-                let why = error.to_string();
+                let reason = error.to_string();
                 record.fault = Some(format!(
                     "{} is not a valid JSON object: {}",
                     excerpt(text.trim()),
-                    why.split(" at line").next().unwrap_or_default()
+                    reason.split(" at line").next().unwrap_or_default()
                 ));
                 Vec::new()
             });
@@ -126,14 +126,14 @@ impl Records for Objects<'_> {
                     "line {line}: the objects have more than {MAX_NAMES} distinct keys"
                 )));
             }
-            let place = *self.places.entry(name).or_insert_with_key(|name| {
+            let index = *self.indexes.entry(name).or_insert_with_key(|name| {
                 self.names.push(name.clone());
                 self.names.len() - 1
             });
             record
                 .cells
-                .resize(record.cells.len().max(place + 1), Cell::Absent);
-            record.cells[place] = match json.get().as_bytes()[0] {
+                .resize(record.cells.len().max(index + 1), Cell::Absent);
+            record.cells[index] = match json.get().as_bytes()[0] {
                 b'n' => Cell::Null,
                 b'{' | b'[' => Cell::Nested(record.add(json.get())),
                 b'"' => match serde_json::from_str::<String>(json.get()) {

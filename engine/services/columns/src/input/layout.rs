@@ -4,7 +4,7 @@ use super::{
     BoxedRecords, Import, Input, OnError, Reopen, Report, Targets,
     cells::Reading,
     find_target,
-    guess::Guess,
+    infer::Guess,
     json::Objects,
     no_target, plain_name,
     records::{Converter, Filled, Record, Records},

@@ -2,7 +2,7 @@
 
 mod cells;
 pub mod file;
-mod guess;
+mod infer;
 mod json;
 mod layout;
 mod packing;

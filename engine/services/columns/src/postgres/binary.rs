@@ -146,8 +146,8 @@ fn write_plain(value: &Value, ty: Type, out: &mut Vec<u8>) {
 /// Parses a decimal, keeping the precision and scale that it is written with.
 pub(super) fn decimal(text: &str) -> Result<(Type, Value)> {
     match Type::read_number(text)? {
-        (ty, value) if let Some((whole, scale)) = ty.digits() => {
-            Ok((Type::decimal(whole, scale), value))
+        (ty, value) if let Some((integer_digits, scale)) = ty.digits() => {
+            Ok((Type::decimal(integer_digits, scale), value))
         }
         _ => Type::read_decimal(text),
     }

@@ -7,10 +7,10 @@ use super::{
     wire::{self, Fields, Wire},
 };
 use crate::{
-    answer::Answer,
     api::problem,
     handle::error_of,
     input::Input,
+    response::ResultStream,
     session::{Reply, Request, Session},
     spool::Spool,
 };
@@ -47,7 +47,7 @@ impl From<io::Error> for Stop {
 
 /// Whether a statement is the last one in its batch.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Place {
+pub(super) enum BatchPosition {
     Last,
     Earlier,
 }
@@ -122,7 +122,7 @@ impl Connection {
                     self.portals
                         .retain(|_, portal| portal.hold != Hold::IfCommitted);
                     self.wire
-                        .tell(b'E', "ERROR", error.sqlstate(), &error.message);
+                        .send_diagnostic(b'E', "ERROR", error.sqlstate(), &error.message);
                     skips = true;
                 }
             }
@@ -181,21 +181,21 @@ impl Connection {
             self.wire.send(b'I', |_| {});
         }
         for (number, request) in (1..).zip(statements) {
-            if let Some(mut answer) = self
+            if let Some(mut stream) = self
                 .run(
                     request,
                     if number == count {
-                        Place::Last
+                        BatchPosition::Last
                     } else {
-                        Place::Earlier
+                        BatchPosition::Earlier
                     },
                 )
                 .await?
             {
-                describe(&answer.fields, &answer.types, &[], &mut self.wire.out);
-                answer.encode_with(Box::new(DataRows::new(&answer.types, &[], self.zone())));
-                self.send_rows(&mut answer, usize::MAX).await?;
-                self.complete(answer.tag, Some(answer.rows));
+                describe(&stream.fields, &stream.types, &[], &mut self.wire.out);
+                stream.encode_with(Box::new(DataRows::new(&stream.types, &[], self.zone())));
+                self.send_rows(&mut stream, usize::MAX).await?;
+                self.complete(stream.tag, Some(stream.rows));
             }
         }
         Ok(self.session.end().await?)
@@ -220,8 +220,8 @@ impl Connection {
     pub async fn run(
         &mut self,
         mut request: Request,
-        place: Place,
-    ) -> Result<Option<Box<Answer>>, Stop> {
+        position: BatchPosition,
+    ) -> Result<Option<Box<ResultStream>>, Stop> {
         // The key may have been revoked since the last statement.
         self.session.identity = self
             .session
@@ -235,7 +235,7 @@ impl Connection {
             self.session.check_usable()?;
             match self.about_the_connection(command, &request).await? {
                 Outcome::Run(prepared) => request = prepared,
-                Outcome::Rows(answer) => return Ok(Some(answer)),
+                Outcome::Rows(stream) => return Ok(Some(stream)),
                 Outcome::Done => return Ok(None),
             }
         }
@@ -257,7 +257,7 @@ impl Connection {
         // transaction.
         let backend = self.session.columns.backend.clone();
         let started_at = backend.host.now();
-        let work = if place == Place::Last && !request.is_streamed() {
+        let work = if position == BatchPosition::Last && !request.is_streamed() {
             self.session.execute_last(&request)
         } else {
             self.session.execute(&request)
@@ -272,7 +272,7 @@ impl Connection {
         backend.metrics.telemetry().record(&backend.host, &served);
         let reply = reply?;
         for notice in std::mem::take(&mut self.session.notices) {
-            self.wire.tell(b'N', "NOTICE", "00000", &notice);
+            self.wire.send_diagnostic(b'N', "NOTICE", "00000", &notice);
         }
         match (reply, request.statement()) {
             (Reply::Done(tag, rows), statement) => {
@@ -284,31 +284,38 @@ impl Connection {
                 }
                 self.complete(tag, rows);
             }
-            (Reply::Rows(mut answer), Some(Statement::CopyOut(_, options))) => {
-                answer.encode_with(Box::new(CopyRows::new(
-                    &answer.fields,
-                    &answer.types,
+            (Reply::Rows(mut stream), Some(Statement::CopyOut(_, options))) => {
+                stream.encode_with(Box::new(CopyRows::new(
+                    &stream.fields,
+                    &stream.types,
                     options,
                     self.zone(),
                 )?));
-                self.begin_copy(b'H', options, answer.fields.len());
-                self.send_rows(&mut answer, usize::MAX).await?;
+                self.begin_copy(b'H', options, stream.fields.len());
+                self.send_rows(&mut stream, usize::MAX).await?;
                 self.wire.send(b'c', |_| {});
-                self.complete("COPY", Some(answer.rows));
+                self.complete("COPY", Some(stream.rows));
             }
-            (Reply::Rows(answer), _) => return Ok(Some(answer)),
+            (Reply::Rows(stream), _) => return Ok(Some(stream)),
         }
         Ok(None)
     }
 
-    /// Sends up to `most` rows.
-    pub async fn send_rows(&mut self, answer: &mut Answer, most: usize) -> Result<(), Stop> {
-        let end = answer.rows.saturating_add(most as u64);
-        while !answer.is_over() && answer.rows < end {
+    /// Sends up to `max_rows` rows.
+    pub async fn send_rows(
+        &mut self,
+        stream: &mut ResultStream,
+        max_rows: usize,
+    ) -> Result<(), Stop> {
+        let end = stream.rows.saturating_add(max_rows as u64);
+        while !stream.is_over() && stream.rows < end {
             self.wire.drain().await?;
-            let piece =
-                unless_gone(&mut self.wire, answer.piece((end - answer.rows) as usize)).await?;
-            self.wire.out.extend(piece);
+            let chunk = unless_gone(
+                &mut self.wire,
+                stream.next_chunk((end - stream.rows) as usize),
+            )
+            .await?;
+            self.wire.out.extend(chunk);
         }
         Ok(())
     }

@@ -5,7 +5,7 @@ use super::{
     extended::{Portal, missing},
 };
 use crate::{
-    answer::{Answer, Header},
+    response::{Header, ResultStream},
     session::{Reply, Request},
 };
 use holdfast_columnar::sql::{
@@ -16,13 +16,13 @@ use std::sync::Arc;
 
 pub(super) enum Outcome {
     Done,
-    Rows(Box<Answer>),
+    Rows(Box<ResultStream>),
     /// A prepared statement with its parameters.
     Run(Request),
 }
 
-fn exists(what: &str, name: &str) -> Error {
-    ErrorKind::Exists.because(format!("{what} \"{name}\" already exists"))
+fn exists(kind: &str, name: &str) -> Error {
+    ErrorKind::Exists.because(format!("{kind} \"{name}\" already exists"))
 }
 
 impl Connection {
@@ -54,13 +54,17 @@ impl Connection {
         Ok((self.session.describe(&request).await?.0, header))
     }
 
-    async fn open(&mut self, select: &Select, request: &Request) -> Result<Box<Answer>, Stop> {
+    async fn open(
+        &mut self,
+        select: &Select,
+        request: &Request,
+    ) -> Result<Box<ResultStream>, Stop> {
         let request = Request {
             command: Arc::new(Statement::Query(select.clone()).into()),
             ..request.clone()
         };
         match unless_gone(&mut self.wire, self.session.execute(&request)).await? {
-            Reply::Rows(answer) => Ok(answer),
+            Reply::Rows(stream) => Ok(stream),
             Reply::Done(..) => unreachable!("a query returns rows"),
         }
     }
@@ -79,18 +83,18 @@ impl Connection {
                     .because("DECLARE needs a transaction, or WITH HOLD")
                     .into());
             }
-            ConnectionCommand::Declare(name, select, is_held) => {
+            ConnectionCommand::Declare(name, select, is_holdable) => {
                 self.check_room()?;
-                let answer = self.open(select, request).await?;
+                let stream = self.open(select, request).await?;
                 self.portals
-                    .insert(name.clone(), Portal::of(answer, *is_held));
+                    .insert(name.clone(), Portal::of(stream, *is_holdable));
                 ("DECLARE CURSOR", None)
             }
             ConnectionCommand::Fetch(name, count) | ConnectionCommand::Move(name, count) => {
                 let cursor = self
                     .portals
                     .get_mut(name)
-                    .and_then(|portal| portal.answer.as_mut());
+                    .and_then(|portal| portal.stream.as_mut());
                 let (cursor, returns) = (
                     cursor.ok_or_else(|| missing("cursor", name))?,
                     matches!(command, ConnectionCommand::Fetch(..)),
@@ -99,11 +103,11 @@ impl Connection {
                 if returns && *count == usize::MAX {
                     return Ok(Outcome::Rows(Box::new(cursor.rest("FETCH"))));
                 }
-                let taken = unless_gone(&mut self.wire, cursor.take(*count, returns)).await;
+                let fetched = unless_gone(&mut self.wire, cursor.take(*count, returns)).await;
                 // A failed cursor must not look like an exhausted one.
-                let (returned, rows) = taken.inspect_err(|_| drop(self.portals.remove(name)))?;
+                let (returned, rows) = fetched.inspect_err(|_| drop(self.portals.remove(name)))?;
                 if returns {
-                    return Ok(Outcome::Rows(Box::new(Answer::of_rows(
+                    return Ok(Outcome::Rows(Box::new(ResultStream::of_rows(
                         &self.session.columns,
                         self.session.limits(),
                         returned,
@@ -167,24 +171,24 @@ impl Connection {
             .get(name)
             .ok_or_else(|| missing("prepared statement", name))?
             .clone();
-        let mut given = Vec::new();
+        let mut bound = Vec::new();
         if let Some(arguments) = arguments {
-            let mut answer = self.open(arguments, request).await?;
-            let values = answer.take(1, true).await?.0.first_row();
-            given.extend(answer.types.iter().map(|ty| ty.ty).zip(values));
+            let mut stream = self.open(arguments, request).await?;
+            let values = stream.take(1, true).await?.0.first_row();
+            bound.extend(stream.types.iter().map(|ty| ty.ty).zip(values));
         }
-        if given.len() != prepared.parameters.len() {
+        if bound.len() != prepared.parameters.len() {
             return Err(ErrorKind::Invalid
                 .because(format!(
                     "the statement requires {} parameters, but {} were supplied",
                     prepared.parameters.len(),
-                    given.len()
+                    bound.len()
                 ))
                 .into());
         }
 
         let mut parameters = Vec::new();
-        for ((from, value), (oid, is_declared)) in given.into_iter().zip(&prepared.parameters) {
+        for ((from, value), (oid, is_declared)) in bound.into_iter().zip(&prepared.parameters) {
             // A decimal keeps its digits, and the context types a string.
             let to = Type::of_oid(*oid)
                 .filter(|to| *is_declared && from != Type::Text && !matches!(to, Type::Decimal(..)))

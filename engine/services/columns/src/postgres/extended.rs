@@ -2,12 +2,12 @@
 
 use super::{
     binary,
-    connection::{Connection, Place, Stop},
+    connection::{BatchPosition, Connection, Stop},
     rows::{DataRows, describe, is_binary},
     wire::{Fields, utf8},
 };
 use crate::{
-    answer::{Answer, Header},
+    response::{Header, ResultStream},
     session::Request,
 };
 use holdfast_columnar::sql::{Error, ErrorKind, Result, SessionZone, SqlType, Type, Value};
@@ -49,7 +49,7 @@ pub(super) struct Portal {
     parameters: Vec<(Type, Option<Value>)>,
     formats: Vec<u16>,
     /// The remaining rows of a statement that has started executing.
-    pub answer: Option<Box<Answer>>,
+    pub stream: Option<Box<ResultStream>>,
 }
 
 /// Returns the type for a declared parameter OID. Text, arrays and unknown OIDs map to text, whose type is inferred
@@ -74,21 +74,25 @@ fn parameter(
     }
 }
 
-pub(super) fn missing(what: &str, name: &str) -> Error {
-    ErrorKind::Invalid.because(format!("{what} \"{name}\" does not exist"))
+pub(super) fn missing(kind: &str, name: &str) -> Error {
+    ErrorKind::Invalid.because(format!("{kind} \"{name}\" does not exist"))
 }
 
 impl Portal {
     /// Creates the portal of a cursor.
-    pub fn of(answer: Box<Answer>, is_held: bool) -> Portal {
-        let header = Some((answer.fields.clone(), answer.types.clone()));
+    pub fn of(stream: Box<ResultStream>, is_holdable: bool) -> Portal {
+        let header = Some((stream.fields.clone(), stream.types.clone()));
         Portal {
-            hold: if is_held { Hold::IfCommitted } else { Hold::No },
+            hold: if is_holdable {
+                Hold::IfCommitted
+            } else {
+                Hold::No
+            },
             prepared: Arc::new(Prepared {
                 header,
                 ..Prepared::default()
             }),
-            answer: Some(answer),
+            stream: Some(stream),
             ..Portal::default()
         }
     }
@@ -204,13 +208,13 @@ impl Connection {
         request: Request,
         oids: &[u32],
     ) -> Result<Prepared> {
-        let kept = self
+        let named = self
             .prepared
             .iter()
             .filter(|(other, _)| *other != name)
             .filter_map(|(_, other)| other.parsed.as_ref());
         let has_room =
-            kept.map(|(_, bytes)| bytes).sum::<u64>() + self.text_bytes <= MAX_PARSED_BYTES;
+            named.map(|(_, bytes)| bytes).sum::<u64>() + self.text_bytes <= MAX_PARSED_BYTES;
         let parsed = has_room.then(|| (request.clone(), self.text_bytes));
 
         let request = Request {
@@ -285,7 +289,7 @@ impl Connection {
         Ok(())
     }
 
-    async fn execute(&mut self, name: &str, most: i32) -> std::result::Result<(), Stop> {
+    async fn execute(&mut self, name: &str, max_rows: i32) -> std::result::Result<(), Stop> {
         let mut portal = self
             .portals
             .remove(name)
@@ -293,62 +297,62 @@ impl Connection {
         self.session
             .activity
             .begin(&portal.prepared.text, self.session.columns.now());
-        let mut answer = match portal.answer.take() {
-            Some(mut answer) => {
+        let mut stream = match portal.stream.take() {
+            Some(mut stream) => {
                 if portal.prepared.text.is_empty() {
-                    answer.encode_with(Box::new(DataRows::new(&answer.types, &[], self.zone())));
+                    stream.encode_with(Box::new(DataRows::new(&stream.types, &[], self.zone())));
                 }
-                answer
+                stream
             }
             None => {
                 let Some(request) = portal.request.take() else {
                     self.wire.send(b'I', |_| {});
                     return Ok(());
                 };
-                let place = if self.wire.next_kind() == Some(b'S') {
-                    Place::Last
+                let position = if self.wire.next_kind() == Some(b'S') {
+                    BatchPosition::Last
                 } else {
-                    Place::Earlier
+                    BatchPosition::Earlier
                 };
-                let Some(mut answer) = self
+                let Some(mut stream) = self
                     .run(
                         Request {
                             parameters: std::mem::take(&mut portal.parameters),
                             ..request
                         },
-                        place,
+                        position,
                     )
                     .await?
                 else {
                     return Ok(());
                 };
-                let told = portal.prepared.header.clone().unwrap_or_default();
-                answer.encode_with(Box::new(DataRows::as_told(
-                    &answer,
-                    &told,
+                let described = portal.prepared.header.clone().unwrap_or_default();
+                stream.encode_with(Box::new(DataRows::with_header(
+                    &stream,
+                    &described,
                     &portal.formats,
                     self.zone(),
                 )?));
-                answer
+                stream
             }
         };
-        let before = answer.rows;
+        let before = stream.rows;
         self.send_rows(
-            &mut answer,
-            usize::try_from(most)
+            &mut stream,
+            usize::try_from(max_rows)
                 .ok()
-                .filter(|most| *most > 0)
+                .filter(|max_rows| *max_rows > 0)
                 .unwrap_or(usize::MAX),
         )
         .await?;
-        match answer.is_over() {
-            true => self.complete(answer.tag, Some(answer.rows - before)),
+        match stream.is_over() {
+            true => self.complete(stream.tag, Some(stream.rows - before)),
             false => self.wire.send(b's', |_| {}),
         }
         self.portals.insert(
             name.to_owned(),
             Portal {
-                answer: Some(answer),
+                stream: Some(stream),
                 ..portal
             },
         );

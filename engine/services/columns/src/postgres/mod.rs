@@ -74,7 +74,7 @@ impl PostgresServer {
                 };
                 let (open, mut serving) = (open.clone(), serving.subscribe());
                 host.spawn("postgres-connection", async move {
-                    first(Box::pin(open.talk(stream, peer)), serving.changed()).await;
+                    first(Box::pin(open.serve(stream, peer)), serving.changed()).await;
                     drop(slot);
                 });
             }
@@ -83,17 +83,17 @@ impl PostgresServer {
 }
 
 impl Open {
-    async fn talk(&self, stream: Stream, peer: SocketAddr) -> io::Result<()> {
+    async fn serve(&self, stream: Stream, peer: SocketAddr) -> io::Result<()> {
         let host = self.server.columns.host();
         let Ok(Some((mut wire, greeted))) = host
-            .timeout(GREETING, self.greet(stream))
+            .timeout(GREETING, self.handshake(stream))
             .await
             .unwrap_or(Ok(None))
         else {
             return Ok(());
         };
-        let place = self.sessions.try_acquire();
-        let (mut session, credentials) = match (greeted, &place) {
+        let permit = self.sessions.try_acquire();
+        let (mut session, credentials) = match (greeted, &permit) {
             (Err(error), _) => {
                 return wire
                     .fatal(
@@ -139,7 +139,7 @@ impl Open {
     }
 
     /// Handles the startup messages. Returns `None` if no session follows, as after a cancel request.
-    async fn greet(
+    async fn handshake(
         &self,
         stream: Stream,
     ) -> io::Result<Option<(Wire, Result<(Session, HeaderMap)>)>> {

@@ -5,8 +5,8 @@ use super::{
     wire::{message, text},
 };
 use crate::{
-    answer::{Answer, Header},
     output::{Encode, Separated, Spelling},
+    response::{Header, ResultStream},
 };
 use holdfast_columnar::sql::{
     Batch, Error, ErrorKind, Field, Result, SessionZone, SqlType, Type, cast,
@@ -50,33 +50,33 @@ impl DataRows {
     }
 
     /// Creates an encoder that casts to the types described to the client before the parameters were bound.
-    pub fn as_told(
-        answer: &Answer,
-        (told, told_types): &Header,
+    pub fn with_header(
+        stream: &ResultStream,
+        (described, described_types): &Header,
         formats: &[u16],
         zone: SessionZone,
     ) -> Result<DataRows> {
-        let (fields, mut rows) = (&answer.fields, DataRows::new(&answer.types, formats, zone));
-        let is_alike = |(field, told): (&Field, &Field)| {
-            field.name == told.name
-                && (field.ty.common(told.ty).is_some() || field.ty == Type::Text)
+        let (fields, mut rows) = (&stream.fields, DataRows::new(&stream.types, formats, zone));
+        let is_alike = |(field, described): (&Field, &Field)| {
+            field.name == described.name
+                && (field.ty.common(described.ty).is_some() || field.ty == Type::Text)
         };
-        if fields.len() != told.len() || !fields.iter().zip(told).all(is_alike) {
+        if fields.len() != described.len() || !fields.iter().zip(described).all(is_alike) {
             // Drivers recognize this message and prepare the statement again.
             return Err(ErrorKind::Unsupported.because("cached plan must not change result type"));
         }
-        for ((ty, sent, _), told) in rows
+        for ((ty, sent, _), described) in rows
             .columns
             .iter_mut()
-            .zip(told_types)
-            .filter(|((_, sent, _), told)| sent.oid() != told.oid())
+            .zip(described_types)
+            .filter(|((_, sent, _), described)| sent.oid() != described.oid())
         {
-            *sent = if ty.is_integer() && matches!(told.ty, Type::Decimal(..)) {
+            *sent = if ty.is_integer() && matches!(described.ty, Type::Decimal(..)) {
                 Type::Decimal(Type::MAX_DIGITS, 0).into()
             } else {
-                *told
+                *described
             };
-            if told.ty.is_integer() && !ty.is_integer() && ty.is_number() {
+            if described.ty.is_integer() && !ty.is_integer() && ty.is_number() {
                 return Err(
                     ErrorKind::Unsupported.because("cached plan must not change result type")
                 );

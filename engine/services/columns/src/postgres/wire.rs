@@ -12,7 +12,7 @@ const MAX_BYTES: usize = 64 << 20;
 /// The maximum size of a message before authentication.
 const MAX_FIRST_BYTES: usize = 10_000;
 /// The I/O chunk size, which also limits read-ahead while a statement runs.
-const PIECE_BYTES: usize = 64 << 10;
+const CHUNK_BYTES: usize = 64 << 10;
 
 pub(super) struct Wire {
     stream: Stream,
@@ -56,7 +56,7 @@ impl Wire {
     }
 
     /// Sends an error (`E`) or a notice (`N`).
-    pub fn tell(&mut self, kind: u8, severity: &str, code: &str, words: &str) {
+    pub fn send_diagnostic(&mut self, kind: u8, severity: &str, code: &str, words: &str) {
         self.send(kind, |out| {
             for (field, value) in [
                 (b'S', severity),
@@ -73,7 +73,7 @@ impl Wire {
 
     /// Sends a fatal error, which ends the connection.
     pub async fn fatal(&mut self, code: &str, words: &str) -> io::Result<()> {
-        self.tell(b'E', "FATAL", code, words);
+        self.send_diagnostic(b'E', "FATAL", code, words);
         self.flush().await
     }
 
@@ -87,7 +87,7 @@ impl Wire {
 
     /// Flushes the output buffer if it is large.
     pub async fn drain(&mut self) -> io::Result<()> {
-        if self.out.len() >= PIECE_BYTES {
+        if self.out.len() >= CHUNK_BYTES {
             self.flush().await
         } else {
             Ok(())
@@ -95,7 +95,7 @@ impl Wire {
     }
 
     async fn read_more(&mut self) -> io::Result<()> {
-        self.input.reserve(PIECE_BYTES / 8);
+        self.input.reserve(CHUNK_BYTES / 8);
         match self.stream.read_buf(&mut self.input).await? {
             0 => Err(io::ErrorKind::UnexpectedEof.into()),
             _ => Ok(()),
@@ -114,7 +114,7 @@ impl Wire {
 
     /// Completes when the client disconnects.
     pub async fn closed(&mut self) {
-        while self.input.len() < PIECE_BYTES {
+        while self.input.len() < CHUNK_BYTES {
             if self.read_more().await.is_err() {
                 return;
             }
@@ -127,16 +127,16 @@ impl Wire {
         self.input.first().copied()
     }
 
-    async fn body(&mut self, most: usize) -> io::Result<Bytes> {
+    async fn body(&mut self, max_bytes: usize) -> io::Result<Bytes> {
         self.fill(4).await?;
         let Some(length) = (self.input.get_u32() as usize)
             .checked_sub(4)
-            .filter(|length| *length <= most)
+            .filter(|length| *length <= max_bytes)
         else {
             self.fatal(
                 "08P01",
                 &format!(
-                    "invalid message length: not the PostgreSQL protocol, or the message exceeds {most} bytes"
+                    "invalid message length: not the PostgreSQL protocol, or the message exceeds {max_bytes} bytes"
                 ),
             )
             .await?;
@@ -151,9 +151,9 @@ impl Wire {
         self.body(MAX_FIRST_BYTES).await
     }
 
-    async fn message_within(&mut self, most: usize) -> io::Result<(u8, Bytes)> {
+    async fn message_within(&mut self, max_bytes: usize) -> io::Result<(u8, Bytes)> {
         self.fill(1).await?;
-        Ok((self.input.get_u8(), self.body(most).await?))
+        Ok((self.input.get_u8(), self.body(max_bytes).await?))
     }
 
     pub async fn short_message(&mut self) -> io::Result<(u8, Bytes)> {

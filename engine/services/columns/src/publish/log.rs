@@ -90,7 +90,11 @@ impl Definition {
         let fields = |schema: &str| {
             let parsed: Value = serde_json::from_str(schema).unwrap_or_default();
             let fields = parsed["fields"].as_array().cloned().unwrap_or_default();
-            Vec::from_iter(fields.iter().map(|it| json!([it["name"], it["type"]])))
+            Vec::from_iter(
+                fields
+                    .iter()
+                    .map(|field| json!([field["name"], field["type"]])),
+            )
         };
         if self.source != older.source {
             let reason = "the source was replaced, or its cluster was restored or recovered";
@@ -225,7 +229,10 @@ impl Log {
             }
         }
         // The entries of VACUUM only describe themselves.
-        if actions.iter().any(|it| !it["commitInfo"].is_object()) {
+        if actions
+            .iter()
+            .any(|action| !action["commitInfo"].is_object())
+        {
             let is_marked = |action: &Value| action["commitInfo"]["holdfast"].is_object();
             self.is_legacy = actions.iter().any(is_marked);
         }
@@ -274,7 +281,12 @@ impl Log {
 
         let remove = |path| json!({"remove": {"path": path, "deletionTimestamp": now, "dataChange": !commit.is_merge}});
         actions.extend(commit.removed.iter().map(remove));
-        actions.extend(commit.added.iter().map(|it| it.action(!commit.is_merge)));
+        actions.extend(
+            commit
+                .added
+                .iter()
+                .map(|file| file.action(!commit.is_merge)),
+        );
         actions
     }
 
@@ -289,7 +301,7 @@ impl Log {
             json!({"metaData": self.metadata}),
         ];
         actions.extend(self.transactions.iter().map(transaction));
-        actions.extend(self.files.values().flatten().map(|it| it.action(false)));
+        actions.extend(self.files.values().flatten().map(|file| file.action(false)));
         actions.extend(self.tombstones.iter().map(remove));
         actions
     }
@@ -314,7 +326,10 @@ impl Publisher {
         if let Some(last) = self.log.next_version.checked_sub(1) {
             names = self.list_log(last).await?;
             // The table has been moved away, or its log has been cleaned up.
-            if !names.iter().any(|it| version_of(it, ".json") == Some(last)) {
+            if !names
+                .iter()
+                .any(|name| version_of(name, ".json") == Some(last))
+            {
                 self.log = Log::default();
             }
         }
@@ -322,7 +337,10 @@ impl Publisher {
             names = self.read_checkpoint().await?;
         }
 
-        let last = names.iter().filter_map(|it| version_of(it, ".json")).max();
+        let last = names
+            .iter()
+            .filter_map(|name| version_of(name, ".json"))
+            .max();
         while last.is_some_and(|last| self.log.next_version <= last) {
             let name = entry_name(self.log.next_version);
             let entry = self.read_log_file(&name).await?;
@@ -346,7 +364,9 @@ impl Publisher {
         let first = hint.and_then(|hint| hint["version"].as_u64());
         let names = self.list_log(first.unwrap_or(0)).await?;
 
-        let checkpoints = names.iter().map(|it| version_of(it, ".checkpoint.parquet"));
+        let checkpoints = names
+            .iter()
+            .map(|name| version_of(name, ".checkpoint.parquet"));
         if let Some(version) = checkpoints.flatten().max() {
             let name = checkpoint_name(version);
             let parquet = self.read_log_file(&name).await?;

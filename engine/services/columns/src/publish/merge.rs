@@ -99,8 +99,10 @@ impl Publisher {
         let parquet = self.compute(move || concatenate(&inputs, &fields)).await?;
 
         let merged = DataFile {
-            published_at: run.iter().map(|it| it.published_at).max().unwrap_or(0),
-            checksum: run.iter().fold(0, |sum, it| it.checksum.wrapping_add(sum)),
+            published_at: run.iter().map(|file| file.published_at).max().unwrap_or(0),
+            checksum: run
+                .iter()
+                .fold(0, |sum, file| file.checksum.wrapping_add(sum)),
             cursor: last.cursor.clone(),
             ..self
                 .upload(parquet, first.keys.start..last.keys.end)

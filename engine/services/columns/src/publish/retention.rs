@@ -38,14 +38,14 @@ impl TableSource for Transaction {
         max_bytes: usize,
     ) -> BoxFuture<'a, sql::Result<Option<Vec<u8>>>> {
         Box::pin(async move {
-            let Reply::Rows(mut answer) = self.session.run(sql).await? else {
+            let Reply::Rows(mut stream) = self.session.run(sql).await? else {
                 unreachable!("a query returns rows");
             };
-            let exporter = Exporter::new(Exchange::Parquet, &answer.fields)?;
-            answer.encode_with(Box::new(exporter));
+            let exporter = Exporter::new(Exchange::Parquet, &stream.fields)?;
+            stream.encode_with(Box::new(exporter));
             let mut parquet = Vec::new();
-            while !answer.is_over() && parquet.len() <= max_bytes {
-                parquet.extend(answer.piece(usize::MAX).await?);
+            while !stream.is_over() && parquet.len() <= max_bytes {
+                parquet.extend(stream.next_chunk(usize::MAX).await?);
             }
             Ok((parquet.len() <= max_bytes).then_some(parquet))
         })

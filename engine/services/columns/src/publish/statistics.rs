@@ -34,11 +34,13 @@ struct Column {
 impl Column {
     fn add(&mut self, array: &Array) {
         self.nulls += array.validity().map_or(0, |valid| valid.unset_bits());
-        let Zone { least, most, .. } = Zone::of(array);
+        let Zone {
+            least, most: upper, ..
+        } = Zone::of(array);
         if !least.is_null() {
             self.bounds = Some(match self.bounds.take() {
-                Some((min, max)) => (min.min(least), max.max(most)),
-                None => (least, most),
+                Some((min, max)) => (min.min(least), max.max(upper)),
+                None => (least, upper),
             });
         }
     }

@@ -54,7 +54,12 @@ impl Launcher for PublishLauncher<'_> {
             let store = store.map_err(LaunchError::service)?;
 
             let mut destinations = Vec::new();
-            for name in self.section.tables.iter().filter_map(|it| table_name(it)) {
+            for name in self
+                .section
+                .tables
+                .iter()
+                .filter_map(|table| table_name(table))
+            {
                 let store = store.within(&name.schema).within(&name.table);
                 let mut publisher = Publisher::new(&host, store);
                 publisher.mutant = context.setup.planted.get();

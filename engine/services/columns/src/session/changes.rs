@@ -7,11 +7,11 @@ use super::{
     Reply, Request, Session, alter, define, drop, followups, inline, optimize, rows, views,
 };
 use crate::{
-    answer::{Answer, Returned},
     catalog::{Names, Scene},
     handle::WRITES,
     input::Report,
     job::{Job, JobLimits},
+    response::{ResultStream, Returned},
     spool::Spool,
 };
 use holdfast_api::Consistency;
@@ -216,7 +216,7 @@ impl Session {
             (transaction.rows + changes.rows.unwrap_or(0), true);
         self.report = changes.report;
         Ok(match changes.returned {
-            Some(returned) => Reply::Rows(Box::new(Answer::of_rows(
+            Some(returned) => Reply::Rows(Box::new(ResultStream::of_rows(
                 &self.columns,
                 self.limits(),
                 returned,

@@ -70,12 +70,12 @@ pub(super) fn claim(
 ) -> Result<Option<Name>> {
     match (scene.names.catalog.lookup(&name), if_there) {
         (None, _) => Ok(Some(name)),
-        (Some((there, _)), IfThere::Fail) => {
-            Err(ErrorKind::Exists.because(format!("table {there} already exists")))
+        (Some((existing, _)), IfThere::Fail) => {
+            Err(ErrorKind::Exists.because(format!("table {existing} already exists")))
         }
         (Some(_), IfThere::Skip) => Ok(None),
-        (Some((there, _)), IfThere::Replace) => {
-            drop::relation(scene, there, changes).map(|()| Some(there.clone()))
+        (Some((existing, _)), IfThere::Replace) => {
+            drop::relation(scene, existing, changes).map(|()| Some(existing.clone()))
         }
     }
 }
@@ -231,7 +231,7 @@ impl Definition<'_> {
     }
 
     pub fn add_constraint(&mut self, constraint: &Constraint) -> Result<()> {
-        let named = |given: &Option<String>, suffix: &str| match given {
+        let named = |explicit: &Option<String>, suffix: &str| match explicit {
             Some(name) if self.has_constraint(name) => {
                 Err(ErrorKind::Exists.because(format!("constraint {} already exists", quote(name))))
             }
@@ -242,9 +242,9 @@ impl Definition<'_> {
         };
         match constraint {
             Constraint::Key(name, kind, columns) => {
-                let (is_primary, places) = (
+                let (is_primary, indexes) = (
                     *kind == KeyKind::Primary,
-                    self.schema.rules(&self.name).places(columns)?,
+                    self.schema.rules(&self.name).column_indexes(columns)?,
                 );
                 if is_primary
                     && self
@@ -271,7 +271,7 @@ impl Definition<'_> {
                     *kind,
                     ids_of(&self.schema, columns)?,
                 );
-                places
+                indexes
                     .into_iter()
                     .for_each(|at| self.schema.columns[at].field.nullable &= !is_primary);
                 self.schema.details.keys.push(key);
@@ -392,7 +392,7 @@ impl Definition<'_> {
         if copies_all {
             let names = |ids: &[u32]| {
                 original
-                    .places(ids)
+                    .column_indexes(ids)
                     .into_iter()
                     .map(|at| original.columns[at].field.name.clone())
                     .collect()

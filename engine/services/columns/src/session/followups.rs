@@ -29,19 +29,20 @@ pub(super) fn check_keys(
     for key in &schema.details.keys {
         let names = Vec::from_iter(
             schema
-                .places(&key.columns)
+                .column_indexes(&key.columns)
                 .into_iter()
                 .map(|at| quote(&schema.columns[at].field.name)),
         );
-        let each = |write: fn(&str) -> String| Vec::from_iter(names.iter().map(|name| write(name)));
+        let map_names =
+            |write: fn(&str) -> String| Vec::from_iter(names.iter().map(|name| write(name)));
         let condition = match first_row {
-            0 => each(|name| format!("a.{name} IS NOT NULL")).join(" AND "),
+            0 => map_names(|name| format!("a.{name} IS NOT NULL")).join(" AND "),
             _ => format!(
                 "EXISTS (SELECT 1 FROM n WHERE {})",
-                each(|name| format!("n.{name} = a.{name}")).join(" AND ")
+                map_names(|name| format!("n.{name} = a.{name}")).join(" AND ")
             ),
         };
-        let columns = each(|name| format!("a.{name}")).join(", ");
+        let columns = map_names(|name| format!("a.{name}")).join(", ");
         let query = plan(
             scene,
             &catalog,

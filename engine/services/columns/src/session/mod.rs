@@ -20,12 +20,12 @@ mod views;
 use crate::{
     Columns,
     activity::Activity,
-    answer::{Answer, Header},
     catalog::UsedValues,
     clickhouse::settings::check_no_effect,
     handle::{READS, WRITES, error_of},
     input::{Input, Report},
     job::JobLimits,
+    response::{Header, ResultStream},
     spool::BackgroundTask,
 };
 use changes::Followup;
@@ -101,7 +101,7 @@ impl Request {
 }
 
 pub(crate) enum Reply {
-    Rows(Box<Answer>),
+    Rows(Box<ResultStream>),
     /// The PostgreSQL command tag, and the number of affected rows.
     Done(&'static str, Option<u64>),
 }
@@ -335,7 +335,7 @@ impl Session {
     /// Runs a statement as part of the open transaction, or of a new one.
     pub fn execute<'a>(&'a mut self, request: &'a Request) -> BoxFuture<'a, Result<Reply>> {
         Box::pin(async move {
-            let reply = self.carry_out(request).await;
+            let reply = self.dispatch(request).await;
             reply.inspect_err(|_| self.fail())
         })
     }
@@ -344,7 +344,7 @@ impl Session {
     /// on conflict.
     pub fn execute_last<'a>(&'a mut self, request: &'a Request) -> BoxFuture<'a, Result<Reply>> {
         Box::pin(async move {
-            let is_alone = self
+            let is_standalone = self
                 .transaction
                 .as_ref()
                 .is_none_or(|transaction| !transaction.is_explicit && !transaction.has_written);
@@ -355,7 +355,9 @@ impl Session {
                 let reply = self.execute(request).await?;
                 match self.end().await {
                     Err(error)
-                        if error.kind == ErrorKind::Conflict && is_alone && attempt < ATTEMPTS =>
+                        if error.kind == ErrorKind::Conflict
+                            && is_standalone
+                            && attempt < ATTEMPTS =>
                     {
                         self.notices.clear();
                         self.columns.back_off(attempt).await;
@@ -553,7 +555,7 @@ impl Session {
         reply
     }
 
-    async fn carry_out(&mut self, request: &Request) -> Result<Reply> {
+    async fn dispatch(&mut self, request: &Request) -> Result<Reply> {
         match &*request.command {
             Command::Connection(_) => Err(ErrorKind::Unsupported
                 .because("cursors and prepared statements need a PostgreSQL connection")),

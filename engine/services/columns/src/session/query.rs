@@ -2,9 +2,9 @@
 
 use super::{Description, Parameters, Reply, Request, Session, Transaction, rows};
 use crate::{
-    answer::{Answer, Returned},
     catalog::{Names, Scene, SceneState, Sequences},
     job::{Job, JobLimits},
+    response::{ResultStream, Returned},
 };
 use holdfast_api::auth::Identity;
 use holdfast_columnar::{
@@ -88,8 +88,8 @@ impl Session {
                 .columns
                 .job(limits.clone(), move |job| Ok((work(job, &scene), scene)))
                 .await?;
-            if let Some(wanted) = scene.state.wanted.take().filter(|_| done.is_err()) {
-                scene.fetch(wanted, &mut memory).await?;
+            if let Some(dependency) = scene.state.missing.take().filter(|_| done.is_err()) {
+                scene.fetch(dependency, &mut memory).await?;
                 continue;
             }
             let calls = std::mem::take(
@@ -202,8 +202,10 @@ impl Session {
             })
             .await?;
         Ok(Reply::Rows(Box::new(match rows {
-            Ok(query) => Answer::new(&self.columns, self.limits(), query, memory),
-            Err(returned) => Answer::of_rows(&self.columns, self.limits(), returned, "SELECT"),
+            Ok(query) => ResultStream::new(&self.columns, self.limits(), query, memory),
+            Err(returned) => {
+                ResultStream::of_rows(&self.columns, self.limits(), returned, "SELECT")
+            }
         })))
     }
 }
@@ -241,14 +243,14 @@ fn analyzed(job: &Job<'_, '_>, query: Query) -> Result<Query> {
     while let Some(batch) = job.next(&mut cursor)? {
         rows += batch.rows;
     }
-    let (scanned, took) = (job.scanned.get(), job.columns.host().now().since(began));
+    let (scanned, elapsed) = (job.scanned.get(), job.columns.host().now().since(began));
     plan.push(format!(
         "Row groups: {} read with {} rows, {} skipped by zone maps",
         scanned.pieces, scanned.rows, scanned.skipped
     ));
     plan.push(format!(
         "Result: {rows} rows in {:.1} ms",
-        took.as_secs_f64() * 1e3
+        elapsed.as_secs_f64() * 1e3
     ));
     Ok(lines("QUERY PLAN", plan))
 }

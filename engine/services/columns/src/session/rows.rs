@@ -6,10 +6,10 @@ use super::{
     sink::{Destination, Sink},
 };
 use crate::{
-    answer::Returned,
     catalog::Scene,
     input::{Input, Report, Source, Targets},
     job::Job,
+    response::Returned,
 };
 use holdfast_columnar::{
     Ids, Schema, Step,
@@ -38,8 +38,11 @@ pub(super) fn writable(scene: &Scene, name: &Name) -> Result<Destination> {
 /// Returns the columns that a client sends for `COPY`.
 pub(super) fn copied_fields(scene: &Scene, target: &Target) -> Result<Vec<Field>> {
     let table = writable(scene, &target.table)?;
-    let places = table.schema.rules(&table.name).places(&target.columns)?;
-    Ok(places
+    let indexes = table
+        .schema
+        .rules(&table.name)
+        .column_indexes(&target.columns)?;
+    Ok(indexes
         .into_iter()
         .map(|at| table.schema.columns[at].field.clone())
         .collect())
@@ -147,7 +150,11 @@ fn targets(scene: &Scene, rules: &TableRules, names: &[String]) -> Result<Target
                 .unwrap_or_default(),
         ))
     };
-    rules.places(names)?.into_iter().map(target).collect()
+    rules
+        .column_indexes(names)?
+        .into_iter()
+        .map(target)
+        .collect()
 }
 
 /// Returns the names of the `numeric` columns that have no precision.
@@ -222,13 +229,13 @@ pub(super) fn load(
         }
     };
     let rules = table.schema.rules(&table.name);
-    let given = if source.fields.is_empty() {
+    let provided = if source.fields.is_empty() {
         Vec::new()
     } else {
-        rules.places(source.fields.iter().map(|field| &field.name))?
+        rules.column_indexes(source.fields.iter().map(|field| &field.name))?
     };
     let (completion, mut sink) = (
-        scene.planner().completion(&rules, &given)?,
+        scene.planner().completion(&rules, &provided)?,
         Sink::new(job, scene, table)?,
     );
     while let Some(batch) = source.next(&mut changes.report)? {

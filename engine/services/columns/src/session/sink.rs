@@ -55,7 +55,7 @@ pub(super) struct Sink<'a, 'j, 'd> {
     spool: Spool,
     ends: Vec<u64>,
     /// The rows of a temporary table.
-    held: Vec<Batch>,
+    temporary_rows: Vec<Batch>,
     rows: u64,
     memory: Reservation,
 }
@@ -73,7 +73,7 @@ impl<'a, 'j, 'd> Sink<'a, 'j, 'd> {
             table,
             spool: Spool::new(job.columns),
             ends: Vec::new(),
-            held: Vec::new(),
+            temporary_rows: Vec::new(),
             rows: 0,
             memory: Reservation::new("writing rows"),
         })
@@ -91,9 +91,10 @@ impl<'a, 'j, 'd> Sink<'a, 'j, 'd> {
     pub fn push(&mut self, batch: &Batch) -> Result<()> {
         let columns = self.job.columns;
         // Split a large batch, so that no file grows far beyond the target size.
-        let most = batch.rows * (columns.options.sizes.part_bytes / 8) / batch.size().max(1) + 1;
-        for first in (0..batch.rows).step_by(most) {
-            let mut rows = batch.slice(first, most);
+        let max_rows =
+            batch.rows * (columns.options.sizes.part_bytes / 8) / batch.size().max(1) + 1;
+        for first in (0..batch.rows).step_by(max_rows) {
+            let mut rows = batch.slice(first, max_rows);
             rows.columns = rows.columns.into_iter().map(Array::compact).collect();
             if !self.stores_scales {
                 rows.columns = rows.columns.into_iter().map(Array::untagged).collect();
@@ -102,7 +103,7 @@ impl<'a, 'j, 'd> Sink<'a, 'j, 'd> {
             self.rows += rows.rows as u64;
             if self.scene.names.is_temporary(&self.table.name) {
                 self.memory.grow(&columns.budget, rows.size())?;
-                self.held.push(rows);
+                self.temporary_rows.push(rows);
             } else {
                 self.memory
                     .resize(&columns.budget, self.packer.size() + rows.size())?;
@@ -155,8 +156,8 @@ impl<'a, 'j, 'd> Sink<'a, 'j, 'd> {
 
         let is_small = self.ends.is_empty()
             && self.packer.size() <= self.job.columns.options.sizes.part_bytes / SMALL_SHARE;
-        changes.effects.push(if !self.held.is_empty() {
-            Effect::Temporary(name, self.held)
+        changes.effects.push(if !self.temporary_rows.is_empty() {
+            Effect::Temporary(name, self.temporary_rows)
         } else if is_small && let Some(batch) = self.packer.rows() {
             Effect::Step(Step::Insert(
                 name,

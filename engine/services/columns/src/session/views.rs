@@ -51,7 +51,7 @@ fn definition(scene: &Scene, create: &CreateView) -> Result<(ViewDefinition, Que
         table
             .schema
             .rules(&table.name)
-            .places(query.fields.iter().map(|field| &field.name))?;
+            .column_indexes(query.fields.iter().map(|field| &field.name))?;
         view.destination = Some(table.name);
     }
     Ok((view, query))
@@ -205,7 +205,7 @@ pub(super) fn check(scene: &Scene, name: &Name) -> Result<()> {
                 .1
                 .schema()
                 .rules(table)
-                .places(schema.columns.iter().map(|column| &column.field.name))
+                .column_indexes(schema.columns.iter().map(|column| &column.field.name))
                 .map(drop),
             None => Ok(()),
         });
@@ -259,15 +259,15 @@ pub(super) fn update(
         ..rows::writable(scene, name)?
     };
     let rules = table.schema.rules(&table.name);
-    let given = rules.places(schema.columns.iter().map(|column| &column.field.name))?;
+    let provided = rules.column_indexes(schema.columns.iter().map(|column| &column.field.name))?;
     let (completion, mut cursor) = (
-        scene.planner().completion(&rules, &given)?,
+        scene.planner().completion(&rules, &provided)?,
         sources.query(schema)?.run(),
     );
 
     let (mut sink, mut changes) = (Sink::new(job, scene, table)?, Changes::default());
     while let Some(batch) = job.next(&mut cursor)? {
-        let columns = batch.columns.iter().zip(&schema.columns).zip(&given);
+        let columns = batch.columns.iter().zip(&schema.columns).zip(&provided);
         let columns = columns
             .map(|((array, column), at)| cast(array, column.field.ty, rules.columns[*at].field.ty));
         if batch.rows > 0 {

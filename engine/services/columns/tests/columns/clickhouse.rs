@@ -33,22 +33,22 @@ fn assert_rejected(node: &Node, sql: &str, reason: &str) {
 }
 
 /// Floats may differ in their last digits, which depend on the order of operations.
-fn is_same_value(one: &str, other: &str) -> bool {
-    let has_fraction = one.contains('.') || other.contains('.');
-    let numbers = one.parse::<f64>().ok().zip(other.parse::<f64>().ok());
+fn is_same_value(left: &str, other: &str) -> bool {
+    let has_fraction = left.contains('.') || other.contains('.');
+    let numbers = left.parse::<f64>().ok().zip(other.parse::<f64>().ok());
     let is_close =
-        |(one, other): (f64, f64)| (one - other).abs() <= 1e-12 * one.abs().max(other.abs());
-    one == other || has_fraction && numbers.is_some_and(is_close)
+        |(left, other): (f64, f64)| (left - other).abs() <= 1e-12 * left.abs().max(other.abs());
+    left == other || has_fraction && numbers.is_some_and(is_close)
 }
 
-fn is_same(one: &str, other: &str) -> bool {
-    let [one, other] =
-        [one, other].map(|rows| Vec::from_iter(rows.split(['\t', '\n', '[', ',', ']'])));
-    one.len() == other.len()
-        && one
+fn is_same(left: &str, other: &str) -> bool {
+    let [left, other] =
+        [left, other].map(|rows| Vec::from_iter(rows.split(['\t', '\n', '[', ',', ']'])));
+    left.len() == other.len()
+        && left
             .iter()
             .zip(other)
-            .all(|(one, other)| is_same_value(one, other))
+            .all(|(left, other)| is_same_value(left, other))
 }
 
 #[test]

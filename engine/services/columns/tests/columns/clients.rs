@@ -101,7 +101,7 @@ fn a_dump_restores_the_same_definitions_and_rows() {
         })
     };
     let Some(sql) = dump(&old) else { return };
-    let file = new.engine.folder().join("dump.sql");
+    let file = new.engine.data_dir().join("dump.sql");
     std::fs::write(&file, &sql).unwrap();
     output(
         Command::new("psql")
@@ -114,13 +114,13 @@ fn a_dump_restores_the_same_definitions_and_rows() {
 }
 
 #[test]
-fn answers_are_those_of_duckdb() {
+fn results_match_those_of_duckdb() {
     // Small files, so that there are many row groups to skip and to merge.
     python("with_duckdb.py", &["columns.part_bytes=16KiB"], None);
 }
 
 #[test]
-fn all_queries_of_tpch_are_answered_and_tables_are_published() {
+fn all_tpch_queries_run_and_tables_are_published() {
     if let Some(queries) = public("tpch/queries.json") {
         python("with_tpch.py", &[], Some(queries));
     }

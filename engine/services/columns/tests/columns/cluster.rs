@@ -23,8 +23,8 @@ fn tables_reach_a_node_that_has_lost_its_disk_or_a_file() {
     assert_eq!(rows(&nodes[2], totals), "200000,9900080,9900010");
 
     nodes[1].kill();
-    let files =
-        std::fs::read_dir(nodes[1].folder().join("groups/columns/tables")).expect("it has tables");
+    let files = std::fs::read_dir(nodes[1].data_dir().join("groups/columns/tables"))
+        .expect("it has tables");
     let largest = files
         .map(|file| file.expect("it is listed").path())
         .max_by_key(|path| path.metadata().expect("it is there").len())

@@ -28,16 +28,16 @@ fn script(client: &mut Client, lines: &str) {
 
 fn connect(test: &str) -> Option<(Node, Client, Client)> {
     let node = Node::start(test, &[])?;
-    let [one, other] = [(); 2].map(|()| Client::connect(&node, &[]).unwrap());
-    Some((node, one, other))
+    let [client, other] = [(); 2].map(|()| Client::connect(&node, &[]).unwrap());
+    Some((node, client, other))
 }
 
 #[test]
 fn constraints_are_enforced() {
-    let Some((_node, mut one, mut other)) = connect("constraints") else {
+    let Some((_node, mut client, mut other)) = connect("constraints") else {
         return;
     };
-    script(&mut one, "
+    script(&mut client, "
         CREATE TABLE t (id int PRIMARY KEY, mail varchar(3) UNIQUE, n int CHECK (n > 0))
         INSERT INTO t VALUES (1, 'a', 1), (2, NULL, 1), (3, NULL, NULL)
         INSERT INTO t VALUES (4, 'b', 1), (4, 'c', 1) !! 23505
@@ -64,26 +64,29 @@ fn constraints_are_enforced() {
             .contains("23505")
     );
     script(&mut other, "INSERT INTO t (id) VALUES ('b')");
-    script(&mut one, "COMMIT\nBEGIN; INSERT INTO t (id) VALUES ('c')");
+    script(
+        &mut client,
+        "COMMIT\nBEGIN; INSERT INTO t (id) VALUES ('c')",
+    );
     script(&mut other, "INSERT INTO t (id) VALUES ('c')");
     script(
-        &mut one,
+        &mut client,
         "COMMIT !! 40001\nBEGIN; ALTER TABLE t ADD CHECK (id < 'x')",
     );
     script(&mut other, "INSERT INTO t (id) VALUES ('z')");
     script(
-        &mut one,
+        &mut client,
         "COMMIT !! 40001\nSELECT count(*), count(DISTINCT k) FROM t => 8,8",
     );
 }
 
 #[test]
 fn views_follow_their_tables() {
-    let Some((_node, mut one, mut other)) = connect("views") else {
+    let Some((_node, mut client, mut other)) = connect("views") else {
         return;
     };
     script(
-        &mut one,
+        &mut client,
         "
         CREATE TABLE t AS SELECT 1 AS a, 2 AS b
         CREATE VIEW v AS SELECT * FROM t; CREATE VIEW w (x) AS SELECT a + 10 FROM v
@@ -106,7 +109,7 @@ fn views_follow_their_tables() {
     ",
     );
     script(&mut other, "CREATE VIEW late AS SELECT * FROM t");
-    script(&mut one, "
+    script(&mut client, "
         COMMIT !! 2BP01
         DROP TABLE u, t CASCADE; SELECT count(*) FROM pg_class WHERE relnamespace = 'public'::regnamespace => 0
     ");
@@ -114,10 +117,10 @@ fn views_follow_their_tables() {
 
 #[test]
 fn a_session_keeps_its_own_state() {
-    let Some((_node, mut one, mut other)) = connect("session-state") else {
+    let Some((_node, mut client, mut other)) = connect("session-state") else {
         return;
     };
-    script(&mut one, "
+    script(&mut client, "
         CREATE TABLE t AS SELECT 0 AS a; CREATE SEQUENCE s
         CREATE TEMP TABLE t (a serial PRIMARY KEY); INSERT INTO t VALUES (DEFAULT), (DEFAULT), (DEFAULT), (DEFAULT), (DEFAULT)
         BEGIN; DELETE FROM t; SELECT nextval('s'); ROLLBACK
@@ -132,19 +135,19 @@ fn a_session_keeps_its_own_state() {
     ");
     script(&mut other, "SELECT a, nextval('s') FROM t => 0,3");
     script(
-        &mut one,
+        &mut client,
         "DISCARD ALL\nFETCH 1 FROM c !! 34000\nSELECT a FROM t => 0",
     );
 }
 
 #[test]
 fn another_session_cancels_a_query() {
-    let Some((_node, mut one, mut other)) = connect("cancel") else {
+    let Some((_node, mut client, mut other)) = connect("cancel") else {
         return;
     };
     std::thread::scope(|scope| {
-        let slow =
-            scope.spawn(|| one.query("SELECT sum(g % 7) FROM generate_series(1, 1000000000000) g"));
+        let slow = scope
+            .spawn(|| client.query("SELECT sum(g % 7) FROM generate_series(1, 1000000000000) g"));
         while !slow.is_finished() {
             script(
                 &mut other,
@@ -211,11 +214,11 @@ fn a_primary_key_determines_the_other_columns_of_a_group() {
 
 #[test]
 fn for_update_conflicts_with_changes_of_its_rows() {
-    let Some((_node, mut one, mut other)) = connect("for-update") else {
+    let Some((_node, mut client, mut other)) = connect("for-update") else {
         return;
     };
     script(
-        &mut one,
+        &mut client,
         "
         CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, n int)
         INSERT INTO t (n) VALUES (10), (20)
@@ -227,7 +230,7 @@ fn for_update_conflicts_with_changes_of_its_rows() {
     );
     script(&mut other, "UPDATE t SET n = 21 WHERE id = 2");
     script(
-        &mut one,
+        &mut client,
         "
         UPDATE t SET n = 11 WHERE id = 1
         COMMIT
@@ -237,7 +240,7 @@ fn for_update_conflicts_with_changes_of_its_rows() {
     );
     script(&mut other, "UPDATE t SET n = 12 WHERE id = 1");
     script(
-        &mut one,
+        &mut client,
         "
         COMMIT !! 40001
         SELECT id, n FROM t ORDER BY id => 1,12;2,21

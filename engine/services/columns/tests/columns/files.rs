@@ -7,7 +7,7 @@ use std::io::Write;
 
 /// Saves a file beside the node's data, and returns its path.
 fn saved(engine: &Engine, name: &str, content: &[u8]) -> String {
-    let path = engine.folder().join(name);
+    let path = engine.data_dir().join(name);
     std::fs::write(&path, content).expect("it is written");
     path.display().to_string()
 }
@@ -34,10 +34,10 @@ fn one_table_is_read_alike_however_it_is_saved() {
     let expected = "2026-01-31,Köln,1234.50,01067\n2026-02-01,\"A, \"\"B\"\"\",,10115";
     for (number, content) in files.into_iter().enumerate() {
         let file = saved(&engine, &format!("Sales {number}.dat"), content);
-        let told = engine.out(&["columns", "import", &file]);
+        let output = engine.out(&["columns", "import", &file]);
         assert!(
-            told.contains("(order_date date, city text, amount numeric(18,2), zip text)"),
-            "{number}: {told}"
+            output.contains("(order_date date, city text, amount numeric(18,2), zip text)"),
+            "{number}: {output}"
         );
         assert_eq!(
             rows(&engine, &format!("select * from sales_{number}")),
@@ -70,10 +70,10 @@ fn a_row_that_does_not_fit_is_named_and_the_user_chooses() {
         "t.csv",
         b"id,day\n1,2026-01-01\n\n2,soon\n3,2026-01-03,more\nfour,2026-01-04\n",
     );
-    let (code, told) = engine.refused(&["columns", "import", &file]);
+    let (code, output) = engine.run_failing(&["columns", "import", &file]);
     assert!(
-        code == Some(1) && told.contains("line 4, column day: \"soon\" is not a valid date"),
-        "{told}"
+        code == Some(1) && output.contains("line 4, column day: \"soon\" is not a valid date"),
+        "{output}"
     );
     assert_eq!(rows(&engine, "select count(*) from t"), "0");
     assert!(
@@ -99,7 +99,7 @@ fn a_row_that_does_not_fit_is_named_and_the_user_chooses() {
     let doubtful = saved(&engine, "t.csv", b"id,day\n5,1/2/2027\n");
     assert!(
         engine
-            .refused(&["columns", "import", &doubtful])
+            .run_failing(&["columns", "import", &doubtful])
             .1
             .contains("--dates dmy")
     );
@@ -134,7 +134,7 @@ fn the_commands_of_the_manual_work() {
 }
 
 #[test]
-fn a_guess_that_may_be_wrong_is_told_or_not_made() {
+fn a_guess_that_may_be_wrong_is_reported_or_not_made() {
     let Some(engine) = Engine::start("columns-guesses") else {
         return;
     };
@@ -149,8 +149,8 @@ fn a_guess_that_may_be_wrong_is_told_or_not_made() {
     for (content, expected) in files {
         let file = saved(&engine, "t.csv", content);
         let done = engine.run(&["columns", "import", "--replace", &file]);
-        let told = String::from_utf8_lossy(&[done.stdout, done.stderr].concat()).into_owned();
-        assert!(told.contains(expected), "{told}");
+        let output = String::from_utf8_lossy(&[done.stdout, done.stderr].concat()).into_owned();
+        assert!(output.contains(expected), "{output}");
     }
 }
 

@@ -102,7 +102,8 @@ fn sessions_keep_their_startup_parameters_and_modes() {
             "{sql}"
         );
     }
-    node.engine.refused(&["sql", "delete from t; select 1 / 0"]);
+    node.engine
+        .run_failing(&["sql", "delete from t; select 1 / 0"]);
     assert_eq!(rows(&node.engine, "select count(*) from t"), "2");
 }
 

@@ -165,7 +165,7 @@ fn check(
         "t{:x}",
         xxhash_rust::xxh3::xxh3_64(&[content, format!("{options:?}").as_bytes()].concat())
     );
-    let file = engine.folder().join(format!("{name}.csv"));
+    let file = engine.data_dir().join(format!("{name}.csv"));
     std::fs::write(&file, content).unwrap();
     let case = Case {
         engine,

@@ -11,16 +11,16 @@ use std::{
 
 /// Sends bytes, and returns all that comes back.
 fn exchange(port: u16, bytes: &[u8], ends: Option<Shutdown>) -> Vec<u8> {
-    let (mut stream, mut answer) = (
+    let (mut stream, mut response) = (
         TcpStream::connect(("127.0.0.1", port)).expect("the node listens"),
         Vec::new(),
     );
     // The node may close the connection before it has read everything.
     let _ = stream
         .write_all(bytes)
-        .and_then(|()| ends.map_or(Ok(()), |how| stream.shutdown(how)));
-    let _ = stream.read_to_end(&mut answer);
-    answer
+        .and_then(|()| ends.map_or(Ok(()), |mode| stream.shutdown(mode)));
+    let _ = stream.read_to_end(&mut response);
+    response
 }
 
 /// Returns the status of the answer, and its body.
@@ -29,22 +29,22 @@ pub fn post(port: u16, target: &str, body: &[u8]) -> (u16, Vec<u8>) {
         "POST {target} HTTP/1.0\r\ncontent-length: {}\r\n\r\n",
         body.len()
     );
-    let answer = exchange(port, &[head.as_bytes(), body].concat(), None);
-    let start = memchr::memmem::find(&answer, b"\r\n\r\n").expect("the node answers") + 4;
+    let response = exchange(port, &[head.as_bytes(), body].concat(), None);
+    let start = memchr::memmem::find(&response, b"\r\n\r\n").expect("the node answers") + 4;
     (
-        String::from_utf8_lossy(&answer[9..12])
+        String::from_utf8_lossy(&response[9..12])
             .parse()
             .expect("it has a status"),
-        answer[start..].to_vec(),
+        response[start..].to_vec(),
     )
 }
 
-fn damaged(rng: &mut StdRng, whole: &[u8]) -> Vec<u8> {
-    let (mut bytes, at) = (whole.to_vec(), rng.random_range(0..whole.len()));
+fn corrupt(rng: &mut StdRng, original: &[u8]) -> Vec<u8> {
+    let (mut bytes, at) = (original.to_vec(), rng.random_range(0..original.len()));
     match rng.random_range(0..4) {
         0 => bytes.truncate(at),
         1 => drop(bytes.remove(at)),
-        2 => bytes[at] = *whole.choose(rng).expect("it has bytes"),
+        2 => bytes[at] = *original.choose(rng).expect("it has bytes"),
         _ => bytes[at] = rng.random(),
     }
     bytes
@@ -99,7 +99,7 @@ fn no_statement_meets_a_fault_of_the_program() {
                 .map(String::from)
                 .unwrap_or_default();
         query[at] = &word;
-        let (status, answer) = post(
+        let (status, response) = post(
             engine.port,
             "/v1/columns/sql",
             format!("set statement_timeout = 1000; {}", query.concat()).as_bytes(),
@@ -108,7 +108,7 @@ fn no_statement_meets_a_fault_of_the_program() {
             status < 500,
             "{}: {}",
             query.concat(),
-            String::from_utf8_lossy(&answer)
+            String::from_utf8_lossy(&response)
         );
     }
     let nested = |open: &str, close: &str, levels| {
@@ -127,7 +127,7 @@ fn no_statement_meets_a_fault_of_the_program() {
             ("", " isnull"),
             ("1 + ", " is distinct from 2"),
         ] {
-            let (status, answer) = post(
+            let (status, response) = post(
                 engine.port,
                 "/v1/columns/sql",
                 nested(open, close, levels).as_bytes(),
@@ -135,7 +135,7 @@ fn no_statement_meets_a_fault_of_the_program() {
             assert!(
                 status < 500,
                 "{levels} times {open}: {}",
-                String::from_utf8_lossy(&answer)
+                String::from_utf8_lossy(&response)
             );
         }
     }
@@ -163,17 +163,17 @@ fn no_file_or_message_stops_the_node() {
         let insert = format!("/?query=insert+into+b+format+{format}");
         assert_eq!(post(node.clickhouse, &insert, &file).0, 200, "{format}");
         for _ in 0..100 {
-            post(node.clickhouse, &insert, &damaged(&mut rng, &file));
+            post(node.clickhouse, &insert, &corrupt(&mut rng, &file));
             post(
                 node.engine.port,
                 "/v1/columns/tables/c/rows?replace",
-                &damaged(&mut rng, &file),
+                &corrupt(&mut rng, &file),
             );
         }
     }
     let message =
         |kind: &[u8], body: &[u8]| [kind, &(body.len() as u32 + 4).to_be_bytes(), body].concat();
-    let talk = [
+    let messages = [
         message(b"", b"\0\x03\0\0user\0ada\0\0"),
         message(
             b"P",
@@ -191,7 +191,7 @@ fn no_file_or_message_stops_the_node() {
     for _ in 0..500 {
         exchange(
             node.postgres,
-            &damaged(&mut rng, &talk),
+            &corrupt(&mut rng, &messages),
             Some(Shutdown::Write),
         );
     }

@@ -15,14 +15,14 @@ use std::{
 use tempfile::TempDir;
 
 #[track_caller]
-fn wait_for(what: &str, mut is_true: impl FnMut() -> bool) {
+fn wait_for(description: &str, mut is_true: impl FnMut() -> bool) {
     for _ in 0..600 {
         if is_true() {
             return;
         }
         thread::sleep(Duration::from_millis(100));
     }
-    panic!("timed out waiting for {what}");
+    panic!("timed out waiting for {description}");
 }
 
 fn start(test: &str, lake: &TempDir, further: &[&str]) -> Option<Engine> {
@@ -92,7 +92,7 @@ fn rows_that_exist_only_in_the_delta_table_are_never_replaced() {
     ]);
     wait_for_rows(&table, 3);
     let by_hand = ["columns", "publish", "t", table.to_str().unwrap()];
-    assert!(node.refused(&by_hand).1.contains("exist nowhere else"));
+    assert!(node.run_failing(&by_hand).1.contains("exist nowhere else"));
     node.out(&["sql", "alter table t drop m; insert into t values (4)"]);
     wait_for_alarm(&node, "a column was dropped");
 
@@ -102,7 +102,7 @@ fn rows_that_exist_only_in_the_delta_table_are_never_replaced() {
     recover.args(["cluster", "recover", "--accept-loss", "--data"]);
     assert!(
         recover
-            .arg(node.folder())
+            .arg(node.data_dir())
             .output()
             .unwrap()
             .status
@@ -116,7 +116,7 @@ fn rows_that_exist_only_in_the_delta_table_are_never_replaced() {
     fs::rename(&table, lake.path().join("moved")).unwrap();
     wait_for("a new Delta table", || {
         let files = statistics(&table);
-        files.last().is_some_and(|it| it["maxValues"]["n"] == 4)
+        files.last().is_some_and(|file| file["maxValues"]["n"] == 4)
     });
 }
 
@@ -160,7 +160,7 @@ fn statistics_bound_all_values_or_are_omitted() {
 
     node.out(&["sql", "create view v as select * from t"]);
     let view = ["columns", "publish", "v", lake.path().to_str().unwrap()];
-    assert!(node.refused(&view).1.contains("v is not a table"));
+    assert!(node.run_failing(&view).1.contains("v is not a table"));
 
     let [file] = &statistics(lake.path())[..] else {
         panic!("one file");

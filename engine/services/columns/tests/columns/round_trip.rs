@@ -13,7 +13,7 @@ const NAMES: [&str; 8] = ["id", "t", "b", "i", "n", "f", "ts", "u"];
 const COLUMNS: &str =
     "(id int, t text, b bool, i bigint, n numeric(30,4), f float8, ts timestamp, u uuid)";
 /// Characters and words that have a meaning in some format.
-const PIECES: [&str; 24] = [
+const FRAGMENTS: [&str; 24] = [
     "'", "\"", "`", "\\", "\\N", "\\.", "\\x41", "\\1", "\t", "\n", "\r", "\x08", "\x7f", " ", ",",
     ";", "%", "_", "$1", "{a:b}", "--", "NULL", "ä", "😀",
 ];
@@ -23,7 +23,7 @@ type Row = [Option<String>];
 fn arbitrary_row(rng: &mut StdRng, id: usize) -> Vec<Option<String>> {
     let mut text = String::new();
     for _ in 0..rng.random_range(0..6) {
-        text += PIECES.choose(rng).expect("there are some");
+        text += FRAGMENTS.choose(rng).expect("there are some");
         text.extend(
             rng.random_ratio(1, 4)
                 .then(|| rng.random_range('\x01'..=char::MAX)),
@@ -118,10 +118,10 @@ fn write(node: &Node, client: &mut Client, rows: &Rows) {
         )
     };
     for (batch, protocol) in rows.chunks(20).zip(0..) {
-        let each =
+        let map_rows =
             |write: &dyn Fn(&Row) -> String| batch.iter().map(|row| write(row)).collect::<Vec<_>>();
         let values = |escape: fn(&str) -> String| {
-            each(&|row| {
+            map_rows(&|row| {
                 format!(
                     "({})",
                     joined(row, "NULL", ",", |value| format!("'{}'", escape(value)))
@@ -142,15 +142,18 @@ fn write(node: &Node, client: &mut Client, rows: &Rows) {
                 ),
                 String::new(),
             ),
-            1 => postgres("copy t from stdin", each(&tsv).concat()),
-            2 => postgres("copy t from stdin csv", each(&csv).concat()),
+            1 => postgres("copy t from stdin", map_rows(&tsv).concat()),
+            2 => postgres("copy t from stdin csv", map_rows(&csv).concat()),
             3 => drop(clickhouse(
                 "values",
                 values(|value| value.replace('\\', "\\\\").replace('\'', "\\'")),
             )),
-            4 => drop(clickhouse("format+TabSeparated", each(&tsv).concat())),
-            5 => drop(clickhouse("format+CSV", each(&csv).concat())),
-            6 => drop(clickhouse("format+JSONEachRow", each(&object).join("\n"))),
+            4 => drop(clickhouse("format+TabSeparated", map_rows(&tsv).concat())),
+            5 => drop(clickhouse("format+CSV", map_rows(&csv).concat())),
+            6 => drop(clickhouse(
+                "format+JSONEachRow",
+                map_rows(&object).join("\n"),
+            )),
             _ => {
                 for row in batch {
                     let request = json!({"sql": "insert into t values ($1, $2, $3, $4, $5, $6, $7, $8)", "parameters": row});

@@ -118,14 +118,14 @@ impl Crawl {
             None => self.warc.as_deref().map(absolute).transpose()?,
         };
         if let Some(warc) = &warc
-            && (warc.ends_with("-") || files::is_folder(warc) || !is_archive_or_new(warc))
+            && (warc.ends_with("-") || files::is_directory(warc) || !is_archive_or_new(warc))
         {
             return Err(Stopped::Usage(format!(
                 "--warc requires a new file or an existing archive, but {} is neither",
                 warc.display()
             )));
         }
-        let tell = async |crawler: &dyn LocalCrawler, job: &CrawlJob| match self.warc.is_none()
+        let report = async |crawler: &dyn LocalCrawler, job: &CrawlJob| match self.warc.is_none()
             || self.pages
         {
             true => list(crawler, job, connection).await,
@@ -138,7 +138,7 @@ impl Crawl {
             archive.is_forced = self.force;
         }
         self.local
-            .crawl_into(host, connection, start, urls, archive, tell)
+            .crawl_into(host, connection, start, urls, archive, report)
             .await
     }
 }
@@ -159,7 +159,7 @@ async fn list(
 async fn for_each_batch(
     crawler: &dyn LocalCrawler,
     job: &CrawlJob,
-    mut each: impl FnMut(Vec<CrawledPage>) -> io::Result<()>,
+    mut visit: impl FnMut(Vec<CrawledPage>) -> io::Result<()>,
 ) -> Result<(), Stopped> {
     let mut after = 0;
     loop {
@@ -172,7 +172,7 @@ async fn for_each_batch(
             return Ok(());
         };
         after = last.number;
-        each(pages)?;
+        visit(pages)?;
     }
 }
 

@@ -36,8 +36,8 @@ const OF_SERVERS: &[&str] = &[
     "embedding_model",
 ];
 /// The intervals for polling the job and for printing progress.
-const LOOK: Duration = Duration::from_millis(25);
-pub(crate) const TELL: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
+pub(crate) const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Job options, parsed from the flags of `engine crawl start`.
 #[derive(Debug)]
@@ -57,7 +57,7 @@ impl Args for JobFlags {
 
 impl FromArgMatches for JobFlags {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let invalid = |why: String| clap::Error::raw(ErrorKind::InvalidValue, why);
+        let invalid = |reason: String| clap::Error::raw(ErrorKind::InvalidValue, reason);
         let mut members = Map::from_iter([("urls".to_owned(), json!([]))]);
         for flag in flags_of(&SERVICE, "start", OF_SERVERS) {
             members.extend(flag.member(matches).map_err(invalid)?);
@@ -153,7 +153,7 @@ impl Stopped {
             Err(Stopped::Interrupted(_)) => 130,
             Err(_) => 1,
         };
-        result.unwrap_or_else(|why| eprintln!("error: {why}"));
+        result.unwrap_or_else(|reason| eprintln!("error: {reason}"));
         ExitCode::from(code)
     }
 }
@@ -189,7 +189,7 @@ impl Local {
             ..self.job.0.clone()
         };
         let options = options.checked().map_err(Stopped::Usage)?;
-        let scratch = os::scratch_folder()?;
+        let scratch = os::scratch_dir()?;
         let data = self
             .state
             .as_deref()
@@ -274,7 +274,7 @@ impl Local {
                 .waits
                 .as_ref()
                 .map_or(String::new(), |waits| format!("{waits}; "));
-            progress.tell(waits + &job.totals());
+            progress.report(waits + &job.totals());
         }
     }
 
@@ -283,7 +283,7 @@ impl Local {
             let reason = job
                 .reason
                 .as_ref()
-                .map_or(String::new(), |why| format!("; {why}"));
+                .map_or(String::new(), |reason| format!("; {reason}"));
             eprintln!("{}{}: {}{reason}", job.report(), job.status, job.totals());
         }
     }
@@ -295,7 +295,7 @@ impl Local {
         links.user_agent = self.user_agent.clone().unwrap_or_default();
         links.roots = os::roots_file(self.roots.as_deref())?;
         self.credentials
-            .tell(SiteSection::default(), &mut links, urls)
+            .configure(SiteSection::default(), &mut links, urls)
             .map_err(Stopped::Usage)?;
         Ok(links)
     }
@@ -344,14 +344,14 @@ impl Local {
         id: &str,
         stop: impl Future,
     ) -> Result<CrawlJob, Stopped> {
-        let (mut progress, mut stop) = (Progress::every(host, TELL), pin!(stop));
+        let (mut progress, mut stop) = (Progress::every(host, PROGRESS_INTERVAL), pin!(stop));
         loop {
             let job = newest(crawler).await?.unwrap_or_default();
             if job.status != Status::Running {
                 break;
             }
             self.print_progress(&mut progress, &job);
-            if host.timeout(LOOK, &mut stop).await.is_ok() {
+            if host.timeout(POLL_INTERVAL, &mut stop).await.is_ok() {
                 eprintln!(
                     "waiting for in-flight requests; send the signal again to stop immediately"
                 );

@@ -1,6 +1,6 @@
 //! `engine crawl URL --index NAME`: runs a job on a server, and waits for its end.
 
-use crate::{Crawl, local::TELL};
+use crate::{Crawl, local::PROGRESS_INTERVAL};
 use holdfast_cli::{Connection, Failure, finish, print_json, progress::Progress};
 use holdfast_crawl::{
     Options, Status,
@@ -43,7 +43,7 @@ impl Crawl {
             JobRequest {
                 job: job.id.clone(),
             },
-            Progress::every(host, TELL),
+            Progress::every(host, PROGRESS_INTERVAL),
         );
         while job.status == Status::Running {
             host.sleep(POLL).await;

@@ -4,7 +4,7 @@ use crate::{LocalCrawler, Stopped, add_visits, for_each_batch, warc};
 use holdfast_cli::os::{
     absolute, exists,
     files::{self, Draft, open_input, real_path, remove_file},
-    s3, scratch_folder,
+    s3, scratch_dir,
 };
 use holdfast_crawl::{CrawlJob, Status};
 use holdfast_web::{gzip, sitemap::Replacement, urls::canonical};
@@ -55,7 +55,7 @@ impl StagedArchive {
         }
 
         // The job records the length of its archive under the file's name.
-        let scratch = scratch_folder()?;
+        let scratch = scratch_dir()?;
         let name = destination.file_name().unwrap_or_default();
         let staging = match state {
             Some(state) => absolute(state)?.join("warc").join(name),
@@ -159,7 +159,8 @@ impl StagedArchive {
         })
         .await?;
         let incomplete = replacement.check(job.pages + job.waiting).err();
-        Ok(incomplete.map(|why| format!("{why}. Try again later, or use --force to replace it")))
+        Ok(incomplete
+            .map(|reason| format!("{reason}. Try again later, or use --force to replace it")))
     }
 
     fn publish(&self) -> io::Result<()> {

@@ -33,16 +33,16 @@ pub struct Warc {
     get: Option<String>,
 }
 
-/// Calls `each` for every record of an archive.
-pub fn read(path: &Path, mut each: impl FnMut(Record) -> io::Result<()>) -> Result<(), Stopped> {
+/// Calls `visit` for every record of an archive.
+pub fn read(path: &Path, mut visit: impl FnMut(Record) -> io::Result<()>) -> Result<(), Stopped> {
     let failed =
-        |why: &dyn std::fmt::Display| Stopped::Failed(format!("{}: {why}", path.display()));
+        |reason: &dyn std::fmt::Display| Stopped::Failed(format!("{}: {reason}", path.display()));
     let mut records = open_input(path)
         .and_then(Reader::new)
         .map_err(|error| failed(&error))?
         .peekable();
     records.peek().ok_or_else(|| failed(&"the file is empty"))?;
-    records.try_for_each(|record| Ok(each(record.map_err(|error| failed(&error))?)?))
+    records.try_for_each(|record| Ok(visit(record.map_err(|error| failed(&error))?)?))
 }
 
 /// Returns the body of a response with its transfer and content codings decoded.
@@ -55,8 +55,8 @@ pub fn body(message: &Message<'_>) -> io::Result<Vec<u8>> {
         Decoder::for_headers(&headers).map_err(io::Error::other)?,
         Vec::new(),
     );
-    let mut keep = |piece: &[u8]| {
-        body.extend_from_slice(piece);
+    let mut keep = |chunk: &[u8]| {
+        body.extend_from_slice(chunk);
         if body.len() > BODY_BYTES {
             ControlFlow::Break(())
         } else {
@@ -87,7 +87,7 @@ impl Warc {
     }
 
     fn get(&self, url: &str) -> Result<(), Stopped> {
-        let (wanted, mut found) = (
+        let (target_url, mut found) = (
             url::Url::parse(url).map_or(url.to_owned(), String::from),
             None,
         );
@@ -96,7 +96,7 @@ impl Warc {
                 if matches!(record.kind(), "response" | "resource")
                     && record
                         .target()
-                        .is_some_and(|own| own == wanted || own == url)
+                        .is_some_and(|own| own == target_url || own == url)
                     && (!is_transient_error(&record)
                         || found.as_ref().is_none_or(is_transient_error))
                 {
@@ -106,10 +106,10 @@ impl Warc {
             })?;
         }
         let record =
-            found.ok_or_else(|| Stopped::Failed(format!("no response found for {wanted}")))?;
+            found.ok_or_else(|| Stopped::Failed(format!("no response found for {target_url}")))?;
         if let Some(fault) = record.fault() {
             return Err(Stopped::Failed(format!(
-                "the record for {wanted} is corrupt: {fault}"
+                "the record for {target_url} is corrupt: {fault}"
             )));
         }
         if let Some(target) = record
@@ -122,8 +122,8 @@ impl Warc {
         let decoded = record.message().map(|message| body(&message)).transpose()?;
         io::stdout().write_all(decoded.as_ref().unwrap_or(&record.block))?;
         match record.field("WARC-Truncated") {
-            Some(why) => Err(Stopped::Failed(format!(
-                "the body is truncated in the archive ({why})"
+            Some(reason) => Err(Stopped::Failed(format!(
+                "the body is truncated in the archive ({reason})"
             ))),
             None => Ok(()),
         }

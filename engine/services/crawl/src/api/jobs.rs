@@ -6,7 +6,7 @@ use crate::{
     newest_jobs, pages_after,
 };
 use holdfast_api::{
-    Answer, Consistency, HandlerResult, Problem, RequestContext,
+    Consistency, HandlerResult, Problem, RequestContext, TypedResponse,
     call::cut,
     list_request, operations,
     page::{ListRequest, PageRequest, Position},
@@ -45,23 +45,23 @@ pub struct JobRequest {
     pub job: String,
 }
 
-pub(super) fn job_reply(proposed: Proposed<Done>) -> Answer<CrawlJob> {
-    Answer::from(proposed.outcome.job().unwrap_or_default()).replayed(proposed.replayed)
+pub(super) fn job_reply(proposed: Proposed<Done>) -> TypedResponse<CrawlJob> {
+    TypedResponse::from(proposed.outcome.job().unwrap_or_default()).replayed(proposed.replayed)
 }
 
 pub(super) async fn change(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     command: Command,
-) -> Result<Answer<CrawlJob>, Problem> {
-    let proposed = CrawlHandle::of(asked.parts)?
-        .propose(asked.caller(), &command)
+) -> Result<TypedResponse<CrawlJob>, Problem> {
+    let proposed = CrawlHandle::of(context.parts)?
+        .propose(context.caller(), &command)
         .await?;
     Ok(job_reply(proposed))
 }
 
-async fn find(asked: &RequestContext<'_>, id: &str) -> Result<Option<CrawlJob>, Problem> {
+async fn find(context: &RequestContext<'_>, id: &str) -> Result<Option<CrawlJob>, Problem> {
     let id = id.to_owned();
-    let found = CrawlHandle::of(asked.parts)?.read(Consistency::Linearizable, move |reader| {
+    let found = CrawlHandle::of(context.parts)?.read(Consistency::Linearizable, move |reader| {
         find_job(reader, &id)
     });
     found.await
@@ -69,8 +69,8 @@ async fn find(asked: &RequestContext<'_>, id: &str) -> Result<Option<CrawlJob>, 
 
 /// Rejects a command for a job before it would bootstrap the Raft group. The job itself may be missing: a retry after its
 /// deletion must still get the original response.
-async fn require_group(asked: &RequestContext<'_>, id: &str) -> Result<(), Problem> {
-    match CrawlHandle::of(asked.parts)?
+async fn require_group(context: &RequestContext<'_>, id: &str) -> Result<(), Problem> {
+    match CrawlHandle::of(context.parts)?
         .group
         .founder
         .is_founded()
@@ -109,7 +109,7 @@ operations! {
     /// Returns a job.
     Show: JobRequest => CrawlJob, at "/v1/crawl/jobs/{job}", by handle_show,
         Operation::read::<Self>("crawlShow", READS, "Show a job and its report", "The job.")
-            .refusing(OF_READS)
+            .with_errors(OF_READS)
             .verb("show", &[]),
         show: describe;
 
@@ -122,7 +122,7 @@ operations! {
             "Pause a job; results of in-flight requests are still recorded",
             Reply::json::<CrawlJob>("The job."),
         )
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .verb("pause", &[]),
         show: |job| format!("{}: {}\n", job.status, job.totals());
 
@@ -135,7 +135,7 @@ operations! {
             "Resume a paused job, or recrawl the pages of a job that has ended",
             Reply::json::<CrawlJob>("The job."),
         )
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .verb("resume", &[]),
         show: Pause::show;
 
@@ -148,13 +148,13 @@ operations! {
             "Stop and delete a job; its archive and search index are kept",
             Reply::nothing("The job was deleted."),
         )
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .verb("delete", &[]);
 
     /// Lists the jobs.
     List: ListRequest => JobsReply, at "/v1/crawl/jobs", by list,
         Operation::read::<Self>("crawlList", READS, "List crawl jobs", "A page of jobs.")
-            .refusing(OF_READS)
+            .with_errors(OF_READS)
             .verb("list", &[]),
         header: "ID\tSTATUS\tURL\tPROGRESS",
         show: show_list;
@@ -167,21 +167,21 @@ operations! {
             "List the URLs that a job has visited",
             "A page of visited URLs.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("pages", &[]),
         header: "STATUS\tOUTCOME\tURL\tDETAIL",
         show: show_pages;
 }
 
-async fn handle_show(asked: RequestContext<'_>, request: JobRequest) -> HandlerResult<CrawlJob> {
-    let job = find(&asked, &request.job).await?;
+async fn handle_show(context: RequestContext<'_>, request: JobRequest) -> HandlerResult<CrawlJob> {
+    let job = find(&context, &request.job).await?;
     Ok(job.ok_or(CrawlError::NoJob(request.job))?.into())
 }
 
-async fn pause(asked: RequestContext<'_>, request: JobRequest) -> HandlerResult<CrawlJob> {
-    require_group(&asked, &request.job).await?;
+async fn pause(context: RequestContext<'_>, request: JobRequest) -> HandlerResult<CrawlJob> {
+    require_group(&context, &request.job).await?;
     let job = request.job;
-    change(&asked, Command::Pause { job, reason: None }).await
+    change(&context, Command::Pause { job, reason: None }).await
 }
 
 /// A request to resume a job, optionally with changed options.
@@ -201,11 +201,11 @@ pub struct ResumeRequest {
     pub delay: Option<Span>,
 }
 
-async fn resume(asked: RequestContext<'_>, request: ResumeRequest) -> HandlerResult<CrawlJob> {
-    require_group(&asked, &request.job).await?;
-    let Some(before) = find(&asked, &request.job).await?.map(|job| job.options) else {
+async fn resume(context: RequestContext<'_>, request: ResumeRequest) -> HandlerResult<CrawlJob> {
+    require_group(&context, &request.job).await?;
+    let Some(before) = find(&context, &request.job).await?.map(|job| job.options) else {
         let job = request.job;
-        return change(&asked, Command::Resume { job, options: None }).await;
+        return change(&context, Command::Resume { job, options: None }).await;
     };
     let options = Options {
         max_pages: request.max_pages.or(before.max_pages),
@@ -221,20 +221,20 @@ async fn resume(asked: RequestContext<'_>, request: ResumeRequest) -> HandlerRes
     };
     match options.index {
         Some(_) => Ok(job_reply(
-            CrawlHandle::of(asked.parts)?
-                .run(asked.caller(), command, None)
+            CrawlHandle::of(context.parts)?
+                .run(context.caller(), command, None)
                 .await?,
         )),
-        None => change(&asked, command).await,
+        None => change(&context, command).await,
     }
 }
 
-async fn delete(asked: RequestContext<'_>, request: JobRequest) -> HandlerResult<()> {
-    require_group(&asked, &request.job).await?;
-    let proposed = CrawlHandle::of(asked.parts)?
-        .propose(asked.caller(), &Command::Delete(request.job))
+async fn delete(context: RequestContext<'_>, request: JobRequest) -> HandlerResult<()> {
+    require_group(&context, &request.job).await?;
+    let proposed = CrawlHandle::of(context.parts)?
+        .propose(context.caller(), &Command::Delete(request.job))
         .await?;
-    Ok(Answer::from(()).replayed(proposed.replayed))
+    Ok(TypedResponse::from(()).replayed(proposed.replayed))
 }
 
 /// A page of jobs.
@@ -247,16 +247,16 @@ pub struct JobsReply {
     pub next: Option<String>,
 }
 
-async fn list(asked: RequestContext<'_>, request: ListRequest) -> HandlerResult<JobsReply> {
+async fn list(context: RequestContext<'_>, request: ListRequest) -> HandlerResult<JobsReply> {
     let PageRequest { limit, from } = request.page::<JobsBefore>(JOBS)?;
     let before = from.map(|before| before.0);
-    let handle = CrawlHandle::of(asked.parts)?;
+    let handle = CrawlHandle::of(context.parts)?;
     let read = handle.read(request.consistency, move |reader| {
         newest_jobs(reader, before.as_deref(), limit + 1)
     });
     let mut jobs = read.await?;
     let next = cut(&mut jobs, limit, |job| JobsBefore(job.id.clone()));
-    Ok(Answer::from(JobsReply {
+    Ok(TypedResponse::from(JobsReply {
         jobs,
         next: next.clone(),
     })
@@ -294,17 +294,17 @@ pub struct PagesReply {
     pub next: Option<String>,
 }
 
-async fn pages(asked: RequestContext<'_>, request: PagesRequest) -> HandlerResult<PagesReply> {
+async fn pages(context: RequestContext<'_>, request: PagesRequest) -> HandlerResult<PagesReply> {
     let PageRequest { limit, from } = request.page::<PagesAfter>(PAGES)?;
     let (id, after) = (request.job.clone(), from.map_or(0, |after| after.0));
-    let read = CrawlHandle::of(asked.parts)?.read(request.consistency, move |reader| {
+    let read = CrawlHandle::of(context.parts)?.read(request.consistency, move |reader| {
         find_job(reader, &id)?
             .map(|_| pages_after(reader, &id, after, limit + 1))
             .transpose()
     });
     let mut pages = read.await?.ok_or(CrawlError::NoJob(request.job))?;
     let next = cut(&mut pages, limit, |page| PagesAfter(page.number));
-    Ok(Answer::from(PagesReply {
+    Ok(TypedResponse::from(PagesReply {
         pages,
         next: next.clone(),
     })

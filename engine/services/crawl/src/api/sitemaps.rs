@@ -3,9 +3,9 @@
 use super::{OF_READS, READS};
 use crate::{CrawlError, CrawlHandle, job::Job, sitemap::Sitemap};
 use holdfast_api::{
-    Carrying, Consistency, HandlerResult, Parts, Problem, ProblemKind, Query, ReplyBody,
+    Consistency, HandlerFuture, HandlerResult, Parts, Problem, ProblemKind, Query, ReplyBody,
     RequestContext, Typed, operations,
-    table::{Access, Answering, Call, Operation, Path, Reply},
+    table::{Access, Call, Operation, Path, Reply, ResponseFuture},
 };
 use http::{HeaderValue, Response, header};
 use schemars::JsonSchema;
@@ -110,28 +110,28 @@ operations! {
             "List the files of a job's sitemap",
             "The files.",
         )
-        .refusing(OF_READS);
+        .with_errors(OF_READS);
 }
 
 async fn sitemaps(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: SitemapRequest,
 ) -> HandlerResult<SitemapReply> {
-    let made = sitemap(
-        asked.parts,
+    let generated = sitemap(
+        context.parts,
         &request.job,
         request.site.as_deref(),
         Access::Scope(READS),
     )
     .await?;
-    let files = made.files.iter().map(|(name, bytes)| FileReply {
+    let files = generated.files.iter().map(|(name, bytes)| FileReply {
         name: name.clone(),
         bytes: bytes.len(),
     });
-    let (site, omitted) = (made.base.to_string(), made.summary.to_string());
+    let (site, omitted) = (generated.base.to_string(), generated.summary.to_string());
     Ok(SitemapReply {
         site,
-        urls: made.summary.urls,
+        urls: generated.summary.urls,
         files: files.collect(),
         omitted,
     }
@@ -169,15 +169,15 @@ impl Typed for SitemapFile {
             "application/xml",
             "The file, gzip-compressed if its name ends in `.gz`.",
         );
-        read.refusing(OF_READS).by(serve)
+        read.with_errors(OF_READS).by(serve)
     };
 
-    fn carry_out(_: RequestContext<'_>, _: FileRequest) -> Carrying<'_, ()> {
+    fn carry_out(_: RequestContext<'_>, _: FileRequest) -> HandlerFuture<'_, ()> {
         unreachable!("`serve` handles this operation")
     }
 }
 
-fn serve(call: Call<'_>) -> Answering<'_> {
+fn serve(call: Call<'_>) -> ResponseFuture<'_> {
     Box::pin(async move {
         let [job, name] =
             ["job", "name"].map(|part| String::from_utf8_lossy(&call.path.get(part)).into_owned());
@@ -188,8 +188,8 @@ fn serve(call: Call<'_>) -> Answering<'_> {
             site = query.text("site")?;
             query.finish()?;
         }
-        let made = sitemap(call.parts, &job, site.as_deref(), access).await?;
-        let found = made.files.iter().find(|file| file.0 == name);
+        let generated = sitemap(call.parts, &job, site.as_deref(), access).await?;
+        let found = generated.files.iter().find(|file| file.0 == name);
         let missing = || {
             Problem::new(
                 ProblemKind::NotFound,

@@ -54,7 +54,7 @@ operations! {
             },
         )
         .with_body::<Self>("The start URLs, rules and budgets.")
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .verb("start", &[("urls", ""), ("ignore_parameters", "ignore-parameter")]),
         show: |job| format!("{}\n", job.id);
 
@@ -108,7 +108,7 @@ async fn set_model(handle: &CrawlHandle, name: &str, model: &str) -> Result<(), 
     let index = index
         .ok_or_else(|| Problem::bad_request("the index does not support `embedding_model`"))?;
     let upgraded = handle.backend.tables.require(ExtendedCrawls::SINCE).await;
-    upgraded.map_err(|error| handle.backend.not_carried_out(error))?;
+    upgraded.map_err(|error| handle.backend.not_applied(error))?;
 
     let (model, vectors) = index.embed(model, vec!["a".to_owned()]).await?;
     let definition = Definition {

@@ -8,7 +8,7 @@ mod reads;
 use crate::{
     Command, CrawlHandle, Done,
     api::WRITES,
-    foreign::{self, Answer, Call, Item, Setting, Take},
+    foreign::{self, Call, ForeignReply, Item, Setting, Take},
     millis,
 };
 use futures_util::{Stream, StreamExt, stream};
@@ -53,7 +53,7 @@ pub fn with_frontier(
     services.with_calls(
         "urlfrontier.URLFrontier",
         Access::Scope(WRITES),
-        move |request| Box::pin(frontier.clone().answer(request)),
+        move |request| Box::pin(frontier.clone().handle(request)),
     )
 }
 
@@ -115,46 +115,46 @@ fn info(crawl: &str, key: &str, url: String, metadata: &[u8]) -> Info {
 
 async fn unary<Q, A, W>(
     request: http::Request<Body>,
-    answer: impl Fn(Q) -> W,
+    handler: impl Fn(Q) -> W,
 ) -> http::Response<Body>
 where
     Q: Message + Default + 'static,
     A: Message + 'static,
     W: Future<Output = Result<A, Problem>>,
 {
-    let answer = |asked: Request<Q>| {
-        let answer = answer(asked.into_inner());
+    let handler = |message: Request<Q>| {
+        let handler = handler(message.into_inner());
         async move {
-            answer
+            handler
                 .await
                 .map(Response::new)
                 .map_err(|problem| grpc::status(&problem))
         }
     };
-    grpc::unary(request, answer).await
+    grpc::unary(request, handler).await
 }
 
 async fn listed<Q, A, W>(
     request: http::Request<Body>,
-    answer: impl Fn(Q) -> W,
+    handler: impl Fn(Q) -> W,
 ) -> http::Response<Body>
 where
     Q: Message + Default + 'static,
     A: Message + 'static,
     W: Future<Output = Result<Vec<A>, Problem>>,
 {
-    let answer = |asked: Request<Q>| {
-        let answer = answer(asked.into_inner());
+    let handler = |message: Request<Q>| {
+        let handler = handler(message.into_inner());
         async move {
-            let all = answer.await.map_err(|problem| grpc::status(&problem))?;
+            let all = handler.await.map_err(|problem| grpc::status(&problem))?;
             Ok(Response::new(stream::iter(all.into_iter().map(Ok))))
         }
     };
-    grpc::stream(request, answer).await
+    grpc::stream(request, handler).await
 }
 
 impl Frontier {
-    async fn answer(self, request: http::Request<Body>) -> http::Response<Body> {
+    async fn handle(self, request: http::Request<Body>) -> http::Response<Body> {
         let own = &self;
         let method = request.uri().path().rsplit('/').next().unwrap_or_default();
         match method {
@@ -165,15 +165,15 @@ impl Frontier {
                 })
                 .await
             }
-            "GetURLs" => listed(request, |asked| own.take(asked)).await,
-            "ListURLs" => listed(request, |asked| own.list_urls(asked)).await,
+            "GetURLs" => listed(request, |message| own.take(message)).await,
+            "ListURLs" => listed(request, |message| own.list_urls(message)).await,
             "ListCrawls" => unary(request, |_: Nothing| own.list_crawls()).await,
-            "ListQueues" => unary(request, |asked| own.list_queues(asked)).await,
-            "GetStats" => unary(request, |asked| own.stats(asked)).await,
+            "ListQueues" => unary(request, |message| own.list_queues(message)).await,
+            "GetStats" => unary(request, |message| own.stats(message)).await,
             "GetActive" => unary(request, |_: Nothing| own.is_active()).await,
-            "GetURLStatus" => unary(request, |asked| own.status(asked)).await,
-            "CountURLs" => unary(request, |asked| own.count(asked)).await,
-            "PurgeURLs" => unary(request, |asked| own.purge(asked)).await,
+            "GetURLStatus" => unary(request, |message| own.status(message)).await,
+            "CountURLs" => unary(request, |message| own.count(message)).await,
+            "PurgeURLs" => unary(request, |message| own.purge(message)).await,
             "ListNodes" => {
                 unary(request, |_: Nothing| async move {
                     Ok(Texts {
@@ -182,12 +182,12 @@ impl Frontier {
                 })
                 .await
             }
-            "DeleteCrawl" => unary(request, |asked| own.delete_crawl(asked)).await,
-            "DeleteQueue" => unary(request, |asked| own.delete_queue(asked)).await,
-            "SetActive" => unary(request, |asked| own.set_active(asked)).await,
-            "BlockQueueUntil" => unary(request, |asked| own.block(asked)).await,
-            "SetDelay" => unary(request, |asked| own.set_delay(asked)).await,
-            "SetCrawlLimit" => unary(request, |asked| own.set_limit(asked)).await,
+            "DeleteCrawl" => unary(request, |message| own.delete_crawl(message)).await,
+            "DeleteQueue" => unary(request, |message| own.delete_queue(message)).await,
+            "SetActive" => unary(request, |message| own.set_active(message)).await,
+            "BlockQueueUntil" => unary(request, |message| own.block(message)).await,
+            "SetDelay" => unary(request, |message| own.set_delay(message)).await,
+            "SetCrawlLimit" => unary(request, |message| own.set_limit(message)).await,
             "SetLogLevel" => {
                 Status::unimplemented("set the log level with `engine serve --log`").into_http()
             }
@@ -195,15 +195,15 @@ impl Frontier {
         }
     }
 
-    async fn call(&self, call: Call) -> Result<Answer, Problem> {
+    async fn call(&self, call: Call) -> Result<ForeignReply, Problem> {
         match self
             .handle
             .propose(None, &Command::Foreign(call))
             .await?
             .outcome
         {
-            Done::Foreign(answer) => Ok(answer),
-            _ => Ok(Answer::Nothing),
+            Done::Foreign(response) => Ok(response),
+            _ => Ok(ForeignReply::Nothing),
         }
     }
 
@@ -298,14 +298,17 @@ impl Frontier {
 
     async fn remove(&self, call: Call) -> Result<Count, Problem> {
         match self.call(call).await? {
-            Answer::Removed(value, _) => Ok(Count { value }),
+            ForeignReply::Removed(value, _) => Ok(Count { value }),
             _ => Ok(Count::default()),
         }
     }
 
-    async fn purge(&self, asked: Purge) -> Result<Count, Problem> {
-        let (crawl, age) = (crawl_of(asked.crawl), i64::from(asked.days) * 86_400_000);
-        let (mut queues, mut value) = (reads::Walk::new(&crawl, asked.key), 0);
+    async fn purge(&self, request: Purge) -> Result<Count, Problem> {
+        let (crawl, age) = (
+            crawl_of(request.crawl),
+            i64::from(request.days) * 86_400_000,
+        );
+        let (mut queues, mut value) = (reads::Walk::new(&crawl, request.key), 0);
         while let Some(queue) = queues.next(self).await? {
             let mut next = Some(String::new());
             while let Some(after) = next.take() {
@@ -315,7 +318,7 @@ impl Frontier {
                     after,
                     age,
                 };
-                if let Answer::Removed(count, last) = self.call(call).await? {
+                if let ForeignReply::Removed(count, last) = self.call(call).await? {
                     (value, next) = (value + count, last);
                 }
             }
@@ -323,14 +326,24 @@ impl Frontier {
         Ok(Count { value })
     }
 
-    async fn take(&self, asked: Wanted) -> Result<Vec<Info>, Problem> {
-        let bound = |most: u32| if most == 0 { usize::MAX } else { most as usize };
+    async fn take(&self, request: Wanted) -> Result<Vec<Info>, Problem> {
+        let bound = |limit: u32| {
+            if limit == 0 {
+                usize::MAX
+            } else {
+                limit as usize
+            }
+        };
         let take = Take {
-            crawl: asked.any_crawl.is_none().then(|| crawl_of(asked.crawl)),
-            key: Some(asked.key).filter(|key| !key.is_empty()),
-            queues: bound(asked.queues),
-            urls_per_queue: bound(asked.urls_per_queue),
-            lease: in_millis(if asked.lease == 0 { LEASE } else { asked.lease }),
+            crawl: request.any_crawl.is_none().then(|| crawl_of(request.crawl)),
+            key: Some(request.key).filter(|key| !key.is_empty()),
+            queues: bound(request.queues),
+            urls_per_queue: bound(request.urls_per_queue),
+            lease: in_millis(if request.lease == 0 {
+                LEASE
+            } else {
+                request.lease
+            }),
         };
         // Clients poll constantly, so avoid writing to the log while no URL is ready.
         let (looked, now) = (take.clone(), self.now());
@@ -342,9 +355,9 @@ impl Frontier {
             return Ok(Vec::new());
         }
         match self.call(Call::Take(take)).await? {
-            Answer::Taken(all) => Ok(all
+            ForeignReply::Taken(all) => Ok(all
                 .into_iter()
-                .map(|one| info(&one.crawl, &one.key, one.url, &one.metadata))
+                .map(|item| info(&item.crawl, &item.key, item.url, &item.metadata))
                 .collect()),
             _ => Ok(Vec::new()),
         }
@@ -355,11 +368,11 @@ impl Frontier {
     fn acknowledge<Q: Send + 'static, A: Send + 'static>(
         &self,
         messages: Streaming<Q>,
-        most: usize,
+        limit: usize,
         open: fn(Q) -> Opened<A>,
     ) -> impl Stream<Item = Result<A, Status>> + Send + use<Q, A> {
         let own = self.clone();
-        let stored = messages.ready_chunks(most).then(move |messages| {
+        let stored = messages.ready_chunks(limit).then(move |messages| {
             let own = own.clone();
             async move {
                 let mut opened: Vec<_> = messages
@@ -395,14 +408,14 @@ impl Frontier {
         let mut items = items
             .into_iter()
             .enumerate()
-            .filter_map(|(place, item)| Some((place, item?)))
+            .filter_map(|(index, item)| Some((index, item?)))
             .peekable();
         while items.peek().is_some() {
-            let (mut places, mut batch, mut bytes) = (Vec::new(), Vec::new(), 0);
-            while let Some((place, item)) = items.next_if(|_| bytes < COMMAND_BYTES) {
+            let (mut indexes, mut batch, mut bytes) = (Vec::new(), Vec::new(), 0);
+            while let Some((index, item)) = items.next_if(|_| bytes < COMMAND_BYTES) {
                 bytes +=
                     item.crawl.len() + item.key.len() + item.url.len() + item.metadata.len() + 8;
-                places.push(place);
+                indexes.push(index);
                 batch.push(item);
             }
             let put = async {
@@ -410,11 +423,11 @@ impl Frontier {
                 self.call(Call::Put(batch)).await
             };
             let stored = match put.await {
-                Ok(Answer::Put(stored)) => stored,
+                Ok(ForeignReply::Put(stored)) => stored,
                 _ => Vec::new(),
             };
-            for (at, place) in places.into_iter().enumerate() {
-                statuses[place] = stored
+            for (at, index) in indexes.into_iter().enumerate() {
+                statuses[index] = stored
                     .get(at)
                     .map_or(FAIL, |is_stored| if *is_stored { OK } else { SKIPPED });
             }

@@ -3,7 +3,7 @@
 use super::{Frontier, crawl_of, info, key_of, messages::*};
 use crate::{
     foreign,
-    frontier::{DONE, Entry, NEW, PIECE, Queue},
+    frontier::{BATCH_ROWS, DONE, Entry, NEW, Queue},
 };
 use holdfast_api::{Problem, ProblemKind};
 use std::collections::{BTreeMap, VecDeque};
@@ -52,7 +52,9 @@ impl Walk {
             let (crawl, key, counts_at) = (self.crawl.clone(), self.key.clone(), self.counts_at);
             let read = frontier.read(move |reader| {
                 let queues = match foreign::number(reader, &crawl)? {
-                    Some(crawl) if key.is_empty() => Queue::after(reader, crawl, &after, PIECE)?,
+                    Some(crawl) if key.is_empty() => {
+                        Queue::after(reader, crawl, &after, BATCH_ROWS)?
+                    }
                     Some(crawl) => Queue::find(reader, crawl, &key)?.into_iter().collect(),
                     None => Vec::new(),
                 };
@@ -67,7 +69,7 @@ impl Walk {
             self.after = self
                 .read
                 .back()
-                .filter(|_| self.read.len() == PIECE)
+                .filter(|_| self.read.len() == BATCH_ROWS)
                 .map(|(last, _)| last.key.clone());
         }
         Ok(self.read.pop_front())
@@ -119,34 +121,34 @@ impl Frontier {
         })
     }
 
-    pub(super) async fn list_queues(&self, asked: Paging) -> Result<Queues, Problem> {
-        let (crawl, most, now) = (crawl_of(asked.crawl), length(asked.size)?, self.now());
-        let (mut queues, mut values, mut place) = (Walk::new(&crawl, String::new()), Vec::new(), 0);
-        while values.len() < most
+    pub(super) async fn list_queues(&self, request: Paging) -> Result<Queues, Problem> {
+        let (crawl, limit, now) = (crawl_of(request.crawl), length(request.size)?, self.now());
+        let (mut queues, mut values, mut index) = (Walk::new(&crawl, String::new()), Vec::new(), 0);
+        while values.len() < limit
             && let Some(queue) = queues.next(self).await?
         {
-            if asked.include_inactive || (queue.open > 0 && queue.blocked_until <= now) {
-                values.extend((place >= asked.start).then_some(queue.key));
-                place += 1;
+            if request.include_inactive || (queue.open > 0 && queue.blocked_until <= now) {
+                values.extend((index >= request.start).then_some(queue.key));
+                index += 1;
             }
         }
         Ok(Queues {
             size: values.len() as u32,
             values,
             total: 0,
-            start: asked.start,
+            start: request.start,
             crawl,
         })
     }
 
-    pub(super) async fn stats(&self, asked: QueueName) -> Result<Stats, Problem> {
+    pub(super) async fn stats(&self, request: QueueName) -> Result<Stats, Problem> {
         let mut stats = Stats {
-            crawl: crawl_of(asked.crawl),
+            crawl: crawl_of(request.crawl),
             ..Stats::default()
         };
         let mut queues = Walk {
             counts_at: Some(self.now()),
-            ..Walk::new(&stats.crawl, asked.key)
+            ..Walk::new(&stats.crawl, request.key)
         };
         let (mut completed, mut active) = (0, 0);
         while let Some((queue, leased)) = queues.next_counted(self).await? {
@@ -163,14 +165,14 @@ impl Frontier {
         Ok(stats)
     }
 
-    pub(super) async fn status(&self, asked: UrlName) -> Result<UrlItem, Problem> {
+    pub(super) async fn status(&self, request: UrlName) -> Result<UrlItem, Problem> {
         let (crawl, key) = (
-            crawl_of(asked.crawl),
-            key_of(asked.key, &asked.url).unwrap_or_default(),
+            crawl_of(request.crawl),
+            key_of(request.key, &request.url).unwrap_or_default(),
         );
         let found = self.read(move |reader| {
-            let entry =
-                foreign::queue(reader, &crawl, &key)?.map(|queue| queue.entry(reader, &asked.url));
+            let entry = foreign::queue(reader, &crawl, &key)?
+                .map(|queue| queue.entry(reader, &request.url));
             Ok(entry
                 .transpose()?
                 .flatten()
@@ -181,70 +183,70 @@ impl Frontier {
             .ok_or_else(|| Problem::new(ProblemKind::NotFound, "URL not found in the frontier"))
     }
 
-    /// Calls `each` for the URLs of a queue until it returns false.
+    /// Calls `visit` for the URLs of a queue until it returns false.
     async fn scan(
         &self,
         queue: &Queue,
-        mut each: impl FnMut(Entry) -> bool,
+        mut visit: impl FnMut(Entry) -> bool,
     ) -> Result<(), Problem> {
         let mut next = Some(String::new());
         while let Some(after) = next.take() {
             let queue = queue.clone();
             let entries = self
-                .read(move |reader| queue.entries_after(reader, &after, PIECE))
+                .read(move |reader| queue.entries_after(reader, &after, BATCH_ROWS))
                 .await?;
             next = entries
                 .last()
-                .filter(|_| entries.len() == PIECE)
+                .filter(|_| entries.len() == BATCH_ROWS)
                 .map(|last| last.url.clone());
-            if !entries.into_iter().all(&mut each) {
+            if !entries.into_iter().all(&mut visit) {
                 break;
             }
         }
         Ok(())
     }
 
-    pub(super) async fn list_urls(&self, asked: ListUrls) -> Result<Vec<UrlItem>, Problem> {
-        let (crawl, most, mut skip) = (
-            crawl_of(asked.crawl),
-            length(asked.size)?,
-            i64::from(asked.start),
+    pub(super) async fn list_urls(&self, request: ListUrls) -> Result<Vec<UrlItem>, Problem> {
+        let (crawl, limit, mut skip) = (
+            crawl_of(request.crawl),
+            length(request.size)?,
+            i64::from(request.start),
         );
-        let (mut queues, mut items) = (Walk::new(&crawl, asked.key), Vec::new());
-        let is_wanted = filter(&asked.filter, asked.ignore_case);
-        while items.len() < most
+        let (mut queues, mut items) = (Walk::new(&crawl, request.key), Vec::new());
+        let is_match = filter(&request.filter, request.ignore_case);
+        while items.len() < limit
             && let Some(queue) = queues.next(self).await?
         {
-            if asked.filter.is_empty() && queue.known <= skip {
+            if request.filter.is_empty() && queue.known <= skip {
                 skip -= queue.known;
                 continue;
             }
-            let each = |entry| {
-                match is_wanted(&entry) {
+            let visit = |entry| {
+                match is_match(&entry) {
                     true if skip > 0 => skip -= 1,
                     true => items.push(url_item(&crawl, &queue.key, entry)),
                     false => {}
                 }
-                items.len() < most
+                items.len() < limit
             };
-            self.scan(&queue, each).await?;
+            self.scan(&queue, visit).await?;
         }
         Ok(items)
     }
 
-    pub(super) async fn count(&self, asked: CountUrls) -> Result<Count, Problem> {
-        let (mut queues, mut value) = (Walk::new(&crawl_of(asked.crawl), asked.key), 0);
-        let is_wanted = filter(&asked.filter, asked.ignore_case);
+    pub(super) async fn count(&self, request: CountUrls) -> Result<Count, Problem> {
+        let (mut queues, mut value) = (Walk::new(&crawl_of(request.crawl), request.key), 0);
+        let is_match = filter(&request.filter, request.ignore_case);
         while let Some(queue) = queues.next(self).await? {
-            if asked.filter.is_empty() {
+            if request.filter.is_empty() {
                 value += queue.known as u64;
                 continue;
             }
-            let each = |entry| {
-                value += u64::from(is_wanted(&entry));
+            let visit = |entry| {
+                value += u64::from(is_match(&entry));
                 true
             };
-            self.scan(&queue, each).await?;
+            self.scan(&queue, visit).await?;
         }
         Ok(Count { value })
     }

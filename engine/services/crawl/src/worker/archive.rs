@@ -27,7 +27,7 @@ impl Archives {
     /// Returns the path of a job's archive.
     pub fn path(&self, job: &str) -> PathBuf {
         match self {
-            Archives::Folder(folder) => folder.join(format!("{job}.warc.gz")),
+            Archives::Folder(directory) => directory.join(format!("{job}.warc.gz")),
             Archives::File(file) => file.clone(),
         }
     }
@@ -91,10 +91,10 @@ impl Archive {
     }
 
     fn write(&mut self, disk: &mut dyn Disk, records: &[u8]) -> io::Result<()> {
-        let folder = self.path.parent().map(PathBuf::from).unwrap_or_default();
+        let directory = self.path.parent().map(PathBuf::from).unwrap_or_default();
         let info = self.info.take();
         if info.is_some() {
-            disk.create_dir(&folder)?;
+            disk.create_dir(&directory)?;
         }
         let file = disk.open(&self.path, OpenMode::Create)?;
         let written = (|| {
@@ -102,7 +102,7 @@ impl Archive {
                 // If the file is shorter than recorded, the original was moved away and a new one starts.
                 self.length = self.length.min(disk.len(file)?);
                 disk.set_len(file, self.length)?;
-                disk.sync_dir(&folder)?;
+                disk.sync_dir(&directory)?;
                 if self.length == 0 {
                     write_all_at(disk, file, 0, &info)?;
                     self.length = info.len() as u64;
@@ -162,7 +162,7 @@ pub(super) fn records(
     block.extend_from_slice(&response.body);
     let record =
         |kind, block| Record::new(kind, &id, &now, "application/http;msgtype=response", block);
-    let mut answer = match earlier.and_then(|capture| capture.record) {
+    let mut response_record = match earlier.and_then(|capture| capture.record) {
         // Replay tools find the original by its digest, and would serve a 304 in the block as it is.
         Some((date, digest)) if head.status == StatusCode::NOT_MODIFIED => {
             record("revisit", Vec::new())
@@ -173,11 +173,11 @@ pub(super) fn records(
         }
         _ => record("response", block).with_payload(&response.body),
     };
-    answer = answer
+    response_record = response_record
         .with("WARC-Target-URI", url.as_str())
         .with("WARC-IP-Address", &response.remote.ip().to_string());
     if response.is_truncated {
-        answer = answer.with("WARC-Truncated", "length");
+        response_record = response_record.with("WARC-Truncated", "length");
     }
     let mut block = format!(
         "GET {} HTTP/1.1\r\nhost: {}\r\nuser-agent: {}\r\naccept: {}\r\naccept-encoding: {}\r\n",
@@ -199,7 +199,7 @@ pub(super) fn records(
     )
     .with("WARC-Target-URI", url.as_str())
     .with("WARC-Concurrent-To", &id);
-    [answer, question]
+    [response_record, question]
         .map(|record| worker.settings.archives.encode(&record))
         .concat()
 }

@@ -120,7 +120,7 @@ enum Ended {
     #[error(transparent)]
     Call(#[from] CallError),
     #[error(transparent)]
-    Refused(#[from] CrawlError),
+    Rejected(#[from] CrawlError),
     #[error("{0}")]
     Other(String),
 }
@@ -327,7 +327,7 @@ struct Batch {
 
 /// A queue that is being visited.
 #[derive(Clone, Copy)]
-struct Held {
+struct ActiveQueue {
     job: i64,
     /// The number of its URLs that will count against the job's budget.
     new: usize,
@@ -380,14 +380,14 @@ impl Session {
                     Job::by_number(reader, number)
                 })
                 .await?;
-            if let Some(Job { told, .. }) = job {
+            if let Some(Job { told: info, .. }) = job {
                 tracing::info!(
-                    job = told.id,
-                    url = told.url,
-                    reason = told.reason,
-                    results = told.totals(),
+                    job = info.id,
+                    url = info.url,
+                    reason = info.reason,
+                    results = info.totals(),
                     "a crawl job is {}",
-                    told.status
+                    info.status
                 );
             }
         }
@@ -395,15 +395,15 @@ impl Session {
     }
 
     /// Pauses a job because of an error on this node.
-    async fn pause(&self, job: &Running, why: String) -> Result<(), Ended> {
+    async fn pause(&self, job: &Running, reason: String) -> Result<(), Ended> {
         tracing::warn!(
             job = job.id,
-            why,
+            why = reason,
             "crawl job paused; resume it with `engine crawl resume`"
         );
         let pause = Command::Pause {
             job: job.id.clone(),
-            reason: Some(why),
+            reason: Some(reason),
         };
         // It is rejected if the job has ended or was deleted.
         let _ = self.tables.propose::<Crawls>(None, &pause).await?;
@@ -436,20 +436,24 @@ impl Session {
     async fn dispatch(self: &Arc<Self>) -> Result<(), Ended> {
         let (host, mut changed) = (&self.worker.host, self.tables.changed());
         let (ended, mut left) = mpsc::unbounded_channel();
-        let (mut visits, mut jobs) = (BTreeMap::<i64, (Held, Owned)>::new(), BTreeMap::new());
+        let (mut visits, mut jobs) = (
+            BTreeMap::<i64, (ActiveQueue, Owned)>::new(),
+            BTreeMap::new(),
+        );
         let (mut renewed, mut reconcilers) = (None, BTreeMap::new());
         loop {
             changed.mark_unchanged();
             while let Ok(queue) = left.try_recv() {
                 visits.remove(&queue);
             }
-            let held = visits
+            let active = visits
                 .iter()
-                .map(|(queue, (held, _))| (*queue, *held))
+                .map(|(queue, (active, _))| (*queue, *active))
                 .collect();
-            let (now, most) = (self.clock(), VISITS + self.worker.settings.in_flight);
+            let (now, limit) = (self.clock(), VISITS + self.worker.settings.in_flight);
             let mode = self.worker.mode;
-            let read = move |reader: Reader<'_>| Plan::read(reader, jobs, &held, now, most, mode);
+            let read =
+                move |reader: Reader<'_>| Plan::read(reader, jobs, &active, now, limit, mode);
             // Count this read as a visit, so that a caller that paused a job does not see the worker as idle.
             self.worker.visits.send_replace(visits.len() + 1);
             let plan = self.tables.read(Consistency::Stale, read).await?;
@@ -464,12 +468,12 @@ impl Session {
                 .send_if_modified(|known| std::mem::replace(known, running) != *known);
             for batch in plan.batches {
                 let (queue, session, ended) = (batch.queue.id, self.clone(), ended.clone());
-                let held = batch.held();
+                let active = batch.active_queue();
                 let task = host.spawn("crawl-visit", async move {
                     visit::run(&session, batch).await;
                     let _ = ended.send(queue);
                 });
-                visits.insert(queue, (held, Owned(task)));
+                visits.insert(queue, (active, Owned(task)));
             }
             self.worker.visits.send_replace(visits.len());
             let mut wait = plan
@@ -488,9 +492,9 @@ impl Session {
                 propose(&self.tables, &Command::Sweep).await?;
                 continue;
             }
-            let news = first(left.recv(), changed.changed());
+            let event = first(left.recv(), changed.changed());
             match host
-                .timeout(wait.unwrap_or(Duration::from_secs(86_400)), news)
+                .timeout(wait.unwrap_or(Duration::from_secs(86_400)), event)
                 .await
             {
                 Ok(First::One(Some(queue))) => drop(visits.remove(&queue)),
@@ -502,9 +506,9 @@ impl Session {
 }
 
 impl Batch {
-    fn held(&self) -> Held {
+    fn active_queue(&self) -> ActiveQueue {
         let new = self.entries.iter().filter(|(entry, _)| entry.state == NEW);
-        Held {
+        ActiveQueue {
             job: self.job.number,
             new: new.count(),
         }
@@ -512,20 +516,20 @@ impl Batch {
 }
 
 impl Plan {
-    /// Reads the work for up to `most` visits. Jobs are scheduled by highest priority, then by fewest visits.
+    /// Reads the work for up to `limit` visits. Jobs are scheduled by highest priority, then by fewest visits.
     fn read(
         reader: Reader<'_>,
         mut known: BTreeMap<i64, Arc<Running>>,
-        held: &BTreeMap<i64, Held>,
+        active: &BTreeMap<i64, ActiveQueue>,
         now: i64,
-        most: usize,
+        limit: usize,
         mode: Mode,
     ) -> Result<Plan, SqlError> {
         let mut plan = Plan {
             must_sweep: frontier::has_garbage(reader)?,
             ..Plan::default()
         };
-        let own = |job: i64| held.values().filter(move |held| held.job == job);
+        let own = |job: i64| active.values().filter(move |active| active.job == job);
         let (mut jobs, mut urls) = (Job::running(reader)?, 0);
         jobs.sort_by_cached_key(|job| (-i64::from(job.told.priority), own(job.number).count()));
         for job in jobs {
@@ -545,22 +549,23 @@ impl Plan {
                 .into_iter()
                 .chain(frontier::next_after(reader, job.number, now)?)
                 .min();
-            let room = most.saturating_sub(held.len() + plan.batches.len());
-            let mut taken = own(job.number).map(|held| held.new).sum();
-            let ripe = Queue::ripe(reader, job.number, now, room + own(job.number).count())?;
+            let capacity = limit.saturating_sub(active.len() + plan.batches.len());
+            let mut in_flight = own(job.number).map(|active| active.new).sum();
+            let ripe = Queue::ripe(reader, job.number, now, capacity + own(job.number).count())?;
             for queue in ripe
                 .into_iter()
-                .filter(|queue| !held.contains_key(&queue.id))
-                .take(room)
+                .filter(|queue| !active.contains_key(&queue.id))
+                .take(capacity)
             {
                 if urls >= URLS.1 {
                     plan.next = Some(now);
                     break;
                 }
-                let entries = queue.next(reader, now, URLS.0, job.room(&queue, taken))?;
+                let entries =
+                    queue.next(reader, now, URLS.0, job.remaining_budget(&queue, in_flight))?;
                 // Visits in progress may leave some budget unused. Once the budget is exhausted, an empty visit
                 // deactivates the queue.
-                if entries.is_empty() && job.room(&queue, 0) > 0 {
+                if entries.is_empty() && job.remaining_budget(&queue, 0) > 0 {
                     continue;
                 }
                 let sql = "SELECT copy FROM crawl_robots WHERE queue = ?1";
@@ -578,7 +583,10 @@ impl Plan {
                     robots,
                     entries,
                 };
-                (taken, urls) = (taken + batch.held().new, urls + batch.entries.len());
+                (in_flight, urls) = (
+                    in_flight + batch.active_queue().new,
+                    urls + batch.entries.len(),
+                );
                 plan.batches.push(batch);
             }
         }
@@ -604,7 +612,7 @@ impl Running {
             return Ok(before);
         }
         let rules = Rules::new(options.clone(), &job.root_urls(reader)?);
-        let rules = rules.map_err(|why| unreadable(std::io::Error::other(why)))?;
+        let rules = rules.map_err(|reason| unreadable(std::io::Error::other(reason)))?;
         Ok(Arc::new(Running {
             number: job.number,
             id: job.told.id.clone(),

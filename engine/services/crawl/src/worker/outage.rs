@@ -270,7 +270,7 @@ impl OutageCheck<'_> {
         let choose = |_: &_| BodyPolicy::Prefix { max };
         let mut exchange = self.visit.exchange(&request, self.pause, &choose).await?;
         self.visit.back_off(&mut exchange);
-        Some(exchange.answer.as_ref().ok().map(Symptom::of))
+        Some(exchange.result.as_ref().ok().map(Symptom::of))
     }
 }
 

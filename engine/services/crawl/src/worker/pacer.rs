@@ -17,7 +17,7 @@ pub(super) const PER_HOST: u32 = 4;
 /// The idle time after which a host is evicted.
 const IDLE: Duration = Duration::from_secs(300);
 /// The number of hosts at which eviction begins.
-const FEW: usize = 1024;
+const EVICTION_THRESHOLD: usize = 1024;
 
 pub(super) struct Pacer {
     host: Host,
@@ -49,7 +49,7 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl Pacer {
     pub fn new(host: &Host, tables: &TablesHandle, inherited: Option<Moment>) -> Pacer {
-        let hosts = Mutex::new((BTreeMap::new(), FEW));
+        let hosts = Mutex::new((BTreeMap::new(), EVICTION_THRESHOLD));
         Pacer {
             host: host.clone(),
             tables: tables.clone(),
@@ -106,7 +106,7 @@ impl Pacer {
             hosts.retain(|_, slot| {
                 Arc::strong_count(slot) > 1 || now.since(locked(&slot.pace).1) < IDLE
             });
-            *crowd = FEW.max(2 * hosts.len());
+            *crowd = EVICTION_THRESHOLD.max(2 * hosts.len());
         }
         let slot = hosts.entry(name.to_owned()).or_insert_with(|| {
             let turns = Arc::new(Semaphore::new(PER_HOST as usize));

@@ -127,7 +127,7 @@ fn modified(head: &Head) -> Option<i64> {
         Some(time.duration_since(UNIX_EPOCH).ok()?.as_millis() as i64)
     };
     time("last-modified")
-        .filter(|told| *told > 0 && time("date").is_none_or(|now| now - told > 1000))
+        .filter(|modified| *modified > 0 && time("date").is_none_or(|now| now - modified > 1000))
 }
 
 /// Returns the end of the day or second that a sitemap's `lastmod` names, in milliseconds, unless it is in the future.
@@ -435,10 +435,10 @@ impl<'a> Reading<'a> {
 
     fn problems(&mut self, problems: &[Problem]) {
         let is_charset = |problem: &Problem| matches!(problem, Problem::Undecodable { .. });
-        for (note, wanted) in [(Note::Charset, true), (Note::Markup, false)] {
+        for (note, expected) in [(Note::Charset, true), (Note::Markup, false)] {
             if let Some(problem) = problems
                 .iter()
-                .find(|problem| is_charset(problem) == wanted)
+                .find(|problem| is_charset(problem) == expected)
             {
                 self.note(note, &format!("{} ({problem})", self.entry.url));
             }
@@ -513,7 +513,7 @@ impl<'a> Reading<'a> {
         read: &mut Read,
     ) {
         let (head, url, options) = (&response.head, &response.head.url, &self.rules.options);
-        let wanted = Options {
+        let parse_options = Options {
             fingerprint: true,
             ..Options::default()
         };
@@ -522,21 +522,22 @@ impl<'a> Reading<'a> {
             Some(rendered) => (rendered.html.as_bytes(), Some("text/html; charset=utf-8")),
             None => (&response.body[..], content_type),
         };
-        let mut page = page::read_with_content(body, content_type, url, &wanted);
+        let mut page = page::read_with_content(body, content_type, url, &parse_options);
         page.robots = self.robots(head, page.robots);
         for value in head.headers.get_all("link") {
             page.links.extend(header::links(
                 &String::from_utf8_lossy(value.as_bytes()),
                 url,
                 0,
-                &wanted.limits,
+                &parse_options.limits,
             ));
         }
         let navigation =
             rendered.and_then(|rendered| Some(format!("0; url={}", rendered.navigation.as_ref()?)));
         let refresh = navigation.or_else(|| header_text(head, "refresh"));
-        page.links
-            .extend(refresh.and_then(|value| header::refresh_link(&value, url, 0, &wanted.limits)));
+        page.links.extend(
+            refresh.and_then(|value| header::refresh_link(&value, url, 0, &parse_options.limits)),
+        );
         self.problems(&page.problems);
         self.check_charset(body, content_type);
         let omission = match rendered {
@@ -560,7 +561,7 @@ impl<'a> Reading<'a> {
             url,
             &[&options.ignore_parameters[..], &self.session].concat(),
         );
-        let (main, whole) = page
+        let (main, full_text) = page
             .content
             .as_ref()
             .map_or(("", ""), |content| (content.main_text(), &content.text));
@@ -571,7 +572,8 @@ impl<'a> Reading<'a> {
             _ => Facts::digest_of(main.as_bytes()) ^ title.rotate_left(1),
         };
         // The hash of earlier releases must not count as a change.
-        let is_unchanged = |previous: &u64| *previous == Facts::digest_of(whole.as_bytes()) ^ title;
+        let is_unchanged =
+            |previous: &u64| *previous == Facts::digest_of(full_text.as_bytes()) ^ title;
         read.content = previous.filter(is_unchanged).unwrap_or(digest);
         let shape = facts
             .images
@@ -637,9 +639,9 @@ impl<'a> Reading<'a> {
         let options = &self.rules.options;
         let routes = self.job.renders.then(|| references::Routes::of(page));
         for link in &page.links {
-            let is_refused = (page.robots.nofollow || link.rel.nofollow) && !options.ignore_robots;
+            let is_nofollow = (page.robots.nofollow || link.rel.nofollow) && !options.ignore_robots;
             match link.kind {
-                kind if kind.is_navigation() && is_refused => self.note(Note::Nofollow, &link.raw),
+                kind if kind.is_navigation() && is_nofollow => self.note(Note::Nofollow, &link.raw),
                 kind if kind.is_navigation() => {
                     match routes.as_ref().and_then(|routes| routes.find(link)) {
                         Some((url, route)) => self.follow_route(url, route),

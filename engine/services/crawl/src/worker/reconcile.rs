@@ -134,10 +134,10 @@ async fn reconcile(session: &Session, job: &Job) -> Result<Vec<ExtendedCommand>,
     };
 
     let mut site = pass.read_site().await?;
-    let kept = pass.remove_vanished(&site).await?;
+    let retained = pass.remove_vanished(&site).await?;
     // Of the pages with the same text, the one with the shortest URL stays.
     site.candidates
-        .sort_by(|one, other| (one.url.len(), &one.url).cmp(&(other.url.len(), &other.url)));
+        .sort_by(|left, other| (left.url.len(), &left.url).cmp(&(other.url.len(), &other.url)));
     let survey = site.survey;
     let ranked = session
         .worker
@@ -184,7 +184,7 @@ async fn reconcile(session: &Session, job: &Job) -> Result<Vec<ExtendedCommand>,
         true => vec![ExtendedCommand::Indexed {
             job: job.number,
             version: job.version,
-            kept,
+            kept: retained,
         }],
         false => missing.chunks(4 * CHUNK).map(refetch).collect(),
     })
@@ -291,16 +291,16 @@ impl Pass<'_> {
     /// Removes the pages that an earlier job with the same start URL found, and that this one would have visited. If
     /// this crawl is incomplete, returns their number and an example instead.
     async fn remove_vanished(&self, site: &Site) -> Result<Option<(u64, String)>, String> {
-        let (job, told) = (self.job.clone(), &self.job.told);
+        let (job, info) = (self.job.clone(), &self.job.told);
         let rules = Rules::new(
-            told.options.clone(),
+            info.options.clone(),
             &self
                 .read_tables(move |reader| job.root_urls(reader))
                 .await?,
         )?;
         let mut vanished = self
             .index
-            .ids_with(self.name, "crawl.start", &told.url)
+            .ids_with(self.name, "crawl.start", &info.url)
             .await
             .map_err(|problem| problem.detail)?;
         vanished.retain(|id| {
@@ -308,15 +308,15 @@ impl Pass<'_> {
                 && Url::parse(id).map_or(true, |url| rules.link(&url, Kind::Page, 0).is_ok())
         });
 
-        let has_note = |note: Note| told.notes.contains_key(note.words().0);
-        let is_incomplete = told.waiting > 0
+        let has_note = |note: Note| info.notes.contains_key(note.words().0);
+        let is_incomplete = info.waiting > 0
             || self.job.retrying > 0
             || site.has_gap
             || [Note::TooDeep, Note::FrontierFull]
                 .into_iter()
                 .any(has_note)
-            || told.pages == 0
-            || (told.pages == 1 && vanished.len() + 1 >= MAINTENANCE_THRESHOLD);
+            || info.pages == 0
+            || (info.pages == 1 && vanished.len() + 1 >= MAINTENANCE_THRESHOLD);
         if is_incomplete {
             return Ok(vanished
                 .first()

@@ -127,12 +127,12 @@ pub(super) async fn run(
             };
             match written.await {
                 Ok(length) => results.archived.extend(length),
-                Err(why) => {
+                Err(reason) => {
                     // The job's pages stay in their queues.
                     results
                         .reports
                         .retain(|(of, report)| *of != job.number || !is_of_visit(report));
-                    session.pause(&job, why).await?;
+                    session.pause(&job, reason).await?;
                 }
             }
         }
@@ -212,7 +212,7 @@ async fn index(session: &Session, job: &Running, documents: Vec<Indexed>) -> Res
         write(&**index, job, name, &documents)
     })
     .await;
-    written.map_err(|why| format!("cannot write to index {name}: {why}"))
+    written.map_err(|reason| format!("cannot write to index {name}: {reason}"))
 }
 
 async fn write(

@@ -148,7 +148,7 @@ impl Renderer<'_> {
             .await;
         let mut exchange = exchange.ok_or(NotRendered::Stopped)?;
         let is_overloaded = visit.back_off(&mut exchange);
-        let error = match exchange.answer {
+        let error = match exchange.result {
             Ok(response) if response.is_truncated => {
                 return Ok(Err("it exceeds the page size limit".to_owned()));
             }

@@ -44,7 +44,7 @@ pub(super) async fn rules(
     )
     .await?;
     let until = session.clock() + if fetched.is_ok() { VALID.0 } else { VALID.1 };
-    let file = fetched.or_else(|why| earlier.ok_or(why));
+    let file = fetched.or_else(|reason| earlier.ok_or(reason));
     let robots = parse(&file);
     if let Ok(robots) = &robots {
         recorded.reports = reports(visit, origin, robots);
@@ -86,7 +86,7 @@ fn parse(visit: &Visiting<'_>, file: &Result<Bytes, String>) -> Result<Robots, S
     match file {
         Ok(file) => Ok(Robots::parse(file, &visit.session.worker.settings.product)),
         Err(_) if visit.job.rules.options.ignore_robots => Ok(Robots::allow_all()),
-        Err(why) => Err(why.clone()),
+        Err(reason) => Err(reason.clone()),
     }
 }
 
@@ -148,7 +148,7 @@ async fn fetch(
         };
         let mut exchange = visit.exchange(&request, pause, &choose).await?;
         let is_troubled = visit.back_off(&mut exchange);
-        let why = match &exchange.answer {
+        let reason = match &exchange.result {
             Err(error) if !is_troubled => return Some(Err(error.to_string())),
             Err(error) => error.to_string(),
             Ok(response) => {
@@ -191,7 +191,7 @@ async fn fetch(
         };
         exchange.turn.pause = exchange.turn.pause.max(Duration::from_millis(500));
         if attempts == ATTEMPTS {
-            return Some(Err(why));
+            return Some(Err(reason));
         }
         attempts += 1;
     }

@@ -68,9 +68,9 @@ pub(super) struct Visiting<'a> {
 /// The response to a request, together with the host's permit, which is still held.
 pub(super) struct Exchange<'a> {
     /// Counts the request as in flight until its body is read.
-    place: SemaphorePermit<'a>,
+    permit: SemaphorePermit<'a>,
     pub turn: Turn,
-    pub answer: Result<Response, FetchError>,
+    pub result: Result<Response, FetchError>,
 }
 
 /// A page's response, with everything else that its result depends on.
@@ -110,7 +110,7 @@ pub(super) async fn run(session: &Session, batch: Batch) {
         } else {
             1
         };
-        let fetch = |(place, (entry, page))| visit.fetch(place, entry, page, &rules, pause);
+        let fetch = |(index, (entry, page))| visit.fetch(index, entry, page, &rules, pause);
         stream::iter(entries.into_iter().enumerate())
             .for_each_concurrent(at_once, fetch)
             .await;
@@ -186,14 +186,14 @@ impl Visiting<'_> {
         };
         let admitted = async {
             let turn = session.pacer.turn(&name, pause).await.ok()?;
-            let place = session.in_flight.acquire().await.ok()?;
+            let permit = session.in_flight.acquire().await.ok()?;
             lease
                 .wait_for(|until| until.since(worker.host.now()) > LEASE_MARGIN)
                 .await
                 .ok()?;
-            Some((turn, place))
+            Some((turn, permit))
         };
-        let First::Other(Some((turn, place))) = first(stopped, admitted).await else {
+        let First::Other(Some((turn, permit))) = first(stopped, admitted).await else {
             return None;
         };
         // The HTTP client retries a request that hit a closed connection, so it needs the delay too.
@@ -205,18 +205,18 @@ impl Visiting<'_> {
             .job
             .memory
             .cookies(&request.url, worker.host.unix_time());
-        let answer = self
+        let result = self
             .while_leased(worker.client.send_with_cookies(request, cookies, choose))
             .await?;
-        if let Ok(response) = &answer {
+        if let Ok(response) = &result {
             self.job
                 .memory
                 .store_cookies(&response.head, worker.host.unix_time());
         }
         Some(Exchange {
-            place,
+            permit,
             turn,
-            answer,
+            result,
         })
     }
 
@@ -240,24 +240,24 @@ impl Visiting<'_> {
 
     /// Increases the delay if the response shows that the host is overloaded or failing. Returns whether that was the
     /// case.
-    pub fn back_off(&self, Exchange { turn, answer, .. }: &mut Exchange<'_>) -> bool {
-        let asked = match answer {
+    pub fn back_off(&self, Exchange { turn, result, .. }: &mut Exchange<'_>) -> bool {
+        let retry_after = match result {
             Ok(response) if matches!(response.head.status.as_u16(), 429 | 502..=504) => {
                 retry_after(&response.head.headers, self.session.worker.host.unix_time())
             }
             Err(error) if error.is_transient() => None,
             _ => return false,
         };
-        let asked = asked
+        let retry_after = retry_after
             .filter(|_| !planted!(self.session.worker.settings.mutant, RetryAfterIgnored))
             .unwrap_or_default();
-        turn.pause = turn.pause.max(asked.clamp(BACKOFF.0, BACKOFF.1));
+        turn.pause = turn.pause.max(retry_after.clamp(BACKOFF.0, BACKOFF.1));
         true
     }
 
     async fn fetch(
         &self,
-        place: usize,
+        index: usize,
         entry: Entry,
         before: Option<Page>,
         robots: &Result<Robots, String>,
@@ -282,7 +282,7 @@ impl Visiting<'_> {
             {
                 Err(Visit::Excluded)
             }
-            (_, Err(why)) => Err(Visit::Unasked(why.clone())),
+            (_, Err(reason)) => Err(Visit::Unasked(reason.clone())),
             (Ok(url), Ok(robots))
                 if !options.ignore_robots && !robots.allows(path_and_query(&url)) =>
             {
@@ -296,7 +296,7 @@ impl Visiting<'_> {
             }
             Err(visit) => return self.record(unasked(visit)).await,
         };
-        let is_late = place > 0 && worker.host.now().since(self.began) + pause > LONGEST;
+        let is_late = index > 0 && worker.host.now().since(self.began) + pause > LONGEST;
         if is_late || self.backoff.load(Ordering::Relaxed) > 0 {
             return;
         }
@@ -328,7 +328,7 @@ impl Visiting<'_> {
             });
         }
         drop(exchange.turn);
-        let mut all = match exchange.answer {
+        let mut all = match exchange.result {
             Err(error) if error.is_transient() => vec![unasked(Visit::Missed(error.to_string()))],
             // An error such as an expired certificate is unrelated to the page, which therefore stays in the sitemap.
             Err(error) => vec![unasked(Visit::Unasked(error.to_string()))],
@@ -341,7 +341,7 @@ impl Visiting<'_> {
                     previous: before.map(|page| page.content),
                 };
                 let Ok(robots) = robots else { return };
-                let results = self.results(&entry, fetched, exchange.place, robots, pause);
+                let results = self.results(&entry, fetched, exchange.permit, robots, pause);
                 let Some(results) = results.await else { return };
                 results
             }
@@ -369,7 +369,7 @@ impl Visiting<'_> {
         choose: &(dyn Fn(&Head) -> BodyPolicy + Sync),
     ) -> Option<Exchange<'_>> {
         let exchange = self.exchange(request, pause, choose).await?;
-        let head = exchange.answer.as_ref().ok().map(|response| &response.head);
+        let head = exchange.result.as_ref().ok().map(|response| &response.head);
         let Some(spelling) = head.and_then(other_spelling) else {
             return Some(exchange);
         };
@@ -395,15 +395,15 @@ impl Visiting<'_> {
             let rendered = render::render(self, &entry.url, &fetched.response, robots);
             match Box::pin(rendered).await {
                 Ok(rendering) => fetched.rendering = rendering,
-                Err(NotRendered::Transient(why)) => {
+                Err(NotRendered::Transient(reason)) => {
                     let wall = millis(self.session.worker.host.unix_time());
                     let missed =
-                        read::unasked(self.job, self.queue, entry, wall, Visit::Missed(why));
+                        read::unasked(self.job, self.queue, entry, wall, Visit::Missed(reason));
                     return Some(vec![missed]);
                 }
-                Err(NotRendered::NoBrowser(why)) => {
+                Err(NotRendered::NoBrowser(reason)) => {
                     // If the proposal fails, so does the session.
-                    let _ = self.session.pause(self.job, why).await;
+                    let _ = self.session.pause(self.job, reason).await;
                     return None;
                 }
                 Err(NotRendered::Stopped) => return None,

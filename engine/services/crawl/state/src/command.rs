@@ -58,7 +58,7 @@ pub enum Done {
         must_wait: bool,
     },
     /// The response to a URLFrontier client.
-    Foreign(foreign::Answer),
+    Foreign(foreign::ForeignReply),
 }
 
 impl Done {

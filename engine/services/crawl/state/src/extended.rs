@@ -14,7 +14,7 @@ use holdfast_tables::{Change, Fault, Schema, Service, Services, SqlError, params
 use serde::{Deserialize, Serialize};
 
 /// The name of the note on documents that an incomplete crawl did not remove.
-const KEPT_NOTE: &str = "index-kept";
+const RETAINED_NOTE: &str = "index-kept";
 
 /// The part of a job's state that only an [`ExtendedCommand`] creates.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -106,14 +106,18 @@ impl Service for ExtendedCrawls {
                     job.save(change)?;
                 }
             }
-            ExtendedCommand::Indexed { job, version, kept } => {
+            ExtendedCommand::Indexed {
+                job,
+                version,
+                kept: retained,
+            } => {
                 if let Some(mut job) = running(change, job)? {
                     job.extension.get_or_insert_default().indexed = Some(version);
-                    job.told.notes.remove(KEPT_NOTE);
-                    if let Some((count, example)) = kept {
+                    job.told.notes.remove(RETAINED_NOTE);
+                    if let Some((count, example)) = retained {
                         let what = "indexed pages that were not found, but kept because the crawl is incomplete".to_owned();
                         job.told.notes.insert(
-                            KEPT_NOTE.to_owned(),
+                            RETAINED_NOTE.to_owned(),
                             Noted {
                                 what,
                                 count,

@@ -1,7 +1,7 @@
 //! Crawls run by URLFrontier clients, which fetch the pages themselves. All times are log timestamps.
 
 use crate::{
-    frontier::{self, DONE, Entry, LEASED, NEW, PIECE, Queue, SCHEDULED, Touched},
+    frontier::{self, BATCH_ROWS, DONE, Entry, LEASED, NEW, Queue, SCHEDULED, Touched},
     millis,
 };
 use bytes::Bytes;
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The maximum number and total size in bytes of the URLs that one call leases.
-const TAKEN: (usize, usize) = (10_000, 4 << 20);
+const LEASE_LIMITS: (usize, usize) = (10_000, 4 << 20);
 /// The maximum number of crawls that one call lists or takes URLs from.
 const CRAWLS: i64 = 10_000;
 
@@ -68,7 +68,7 @@ pub struct Take {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Answer {
+pub enum ForeignReply {
     Nothing,
     /// For each item, false if it was submitted as discovered but was already known.
     Put(Vec<bool>),
@@ -103,7 +103,7 @@ pub fn ripe(
     reader: Reader<'_>,
     take: &Take,
     now: i64,
-    most: usize,
+    limit: usize,
 ) -> Result<Vec<(String, Queue)>, SqlError> {
     let mut all = Vec::new();
     let names = match &take.crawl {
@@ -117,7 +117,7 @@ pub fn ripe(
         };
         let queues = match &take.key {
             Some(key) => Queue::find(reader, crawl, key)?.into_iter().collect(),
-            None => Queue::ripe(reader, crawl, now, most)?,
+            None => Queue::ripe(reader, crawl, now, limit)?,
         };
         let is_ready =
             |queue: &Queue| queue.open > 0 && queue.ready_at.max(queue.blocked_until) <= now;
@@ -128,7 +128,7 @@ pub fn ripe(
                 .map(|queue| (name.clone(), queue)),
         );
         all.sort_by_key(|(_, queue)| queue.ready_at);
-        all.truncate(most);
+        all.truncate(limit);
     }
     Ok(all)
 }
@@ -140,17 +140,17 @@ fn opened(change: &Change<'_>, crawl: &str, now: i64) -> Result<Touched, SqlErro
 }
 
 fn save(change: &Change<'_>, queue: &Queue) -> Result<(), SqlError> {
-    match queue.room(queue.most) {
+    match queue.remaining_budget(queue.budget) {
         0 => queue.save(change, &[]),
         _ => queue.save(change, &[NEW, SCHEDULED, LEASED]),
     }
 }
 
-pub(crate) fn apply(change: &Change<'_>, call: Call) -> Result<Answer, SqlError> {
+pub(crate) fn apply(change: &Change<'_>, call: Call) -> Result<ForeignReply, SqlError> {
     let now = millis(change.time());
     match call {
-        Call::Put(items) => return put(change, items, now).map(Answer::Put),
-        Call::Take(asked) => return take(change, &asked, now).map(Answer::Taken),
+        Call::Put(items) => return put(change, items, now).map(ForeignReply::Put),
+        Call::Take(request) => return take(change, &request, now).map(ForeignReply::Taken),
         Call::SetActive(is_active) => {
             change.execute("UPDATE crawl_state SET is_active = ?1", [is_active])?;
         }
@@ -174,14 +174,14 @@ pub(crate) fn apply(change: &Change<'_>, call: Call) -> Result<Answer, SqlError>
                     queue.delay = Some(delay);
                 }
                 Setting::BlockedUntil(time) => queue.blocked_until = time,
-                Setting::Limit(most) => queue.most = most,
+                Setting::Limit(budget) => queue.budget = budget,
             }
             save(change, queue)?;
         }
         Call::DeleteQueue { crawl, key } => {
             let found = queue(**change, &crawl, &key)?;
             found.iter().try_for_each(|queue| queue.discard(change))?;
-            return Ok(Answer::Removed(
+            return Ok(ForeignReply::Removed(
                 found.map_or(0, |queue| queue.known as u64),
                 None,
             ));
@@ -191,7 +191,7 @@ pub(crate) fn apply(change: &Change<'_>, call: Call) -> Result<Answer, SqlError>
             let sql = "SELECT coalesce(sum(known), 0) FROM crawl_queues WHERE crawl = ?1";
             let known: i64 = change.one(sql, params![crawl], |row| row.get(0))?;
             frontier::discard_crawl(change, crawl)?;
-            return Ok(Answer::Removed(known as u64, None));
+            return Ok(ForeignReply::Removed(known as u64, None));
         }
         Call::Purge {
             crawl,
@@ -200,20 +200,25 @@ pub(crate) fn apply(change: &Change<'_>, call: Call) -> Result<Answer, SqlError>
             age,
         } => {
             let Some(mut queue) = queue(**change, &crawl, &key)? else {
-                return Ok(Answer::Removed(0, None));
+                return Ok(ForeignReply::Removed(0, None));
             };
-            let (known, mut entries) = (queue.known, queue.entries_after(**change, &after, PIECE)?);
+            let (known, mut entries) = (
+                queue.known,
+                queue.entries_after(**change, &after, BATCH_ROWS)?,
+            );
             let mut old = entries.iter().filter(|entry| entry.created <= now - age);
             old.try_for_each(|entry| queue.remove(change, entry))?;
             save(change, &queue)?;
-            let last = (entries.len() == PIECE).then(|| entries.pop()).flatten();
-            return Ok(Answer::Removed(
+            let last = (entries.len() == BATCH_ROWS)
+                .then(|| entries.pop())
+                .flatten();
+            return Ok(ForeignReply::Removed(
                 (known - queue.known) as u64,
                 last.map(|entry| entry.url),
             ));
         }
     }
-    Ok(Answer::Nothing)
+    Ok(ForeignReply::Nothing)
 }
 
 fn default_delay(change: &Change<'_>) -> Result<i64, SqlError> {
@@ -264,24 +269,26 @@ fn put(change: &Change<'_>, items: Vec<Item>, now: i64) -> Result<Vec<bool>, Sql
     Ok(stored)
 }
 
-fn take(change: &Change<'_>, asked: &Take, now: i64) -> Result<Vec<Item>, SqlError> {
+fn take(change: &Change<'_>, request: &Take, now: i64) -> Result<Vec<Item>, SqlError> {
     let (usual, mut items) = (default_delay(change)?, Vec::new());
     let (mut queues, mut bytes) = (0, 0);
     // Read extra queues, because some already have all their URLs leased.
-    let most = asked
+    let limit = request
         .queues
         .saturating_mul(4)
         .saturating_add(64)
-        .min(TAKEN.0);
-    for (crawl, mut queue) in ripe(**change, asked, now, most)? {
-        if queues == asked.queues || items.len() == TAKEN.0 || bytes > TAKEN.1 {
+        .min(LEASE_LIMITS.0);
+    for (crawl, mut queue) in ripe(**change, request, now, limit)? {
+        if queues == request.queues || items.len() == LEASE_LIMITS.0 || bytes > LEASE_LIMITS.1 {
             break;
         }
-        let room = asked.urls_per_queue.min(queue.room(queue.most));
-        let room = room
+        let capacity = request
+            .urls_per_queue
+            .min(queue.remaining_budget(queue.budget));
+        let capacity = capacity
             .saturating_sub(queue.leased(**change, now)? as usize)
-            .min(TAKEN.0 - items.len());
-        let entries = queue.next(**change, now, room, room)?;
+            .min(LEASE_LIMITS.0 - items.len());
+        let entries = queue.next(**change, now, capacity, capacity)?;
         queues += usize::from(!entries.is_empty());
         // A queue that yields no URLs also moves to the back of the order.
         queue.ready_at = now
@@ -291,10 +298,10 @@ fn take(change: &Change<'_>, asked: &Take, now: i64) -> Result<Vec<Item>, SqlErr
                 queue.delay.unwrap_or(usual)
             };
         for entry in entries {
-            if bytes > TAKEN.1 {
+            if bytes > LEASE_LIMITS.1 {
                 break;
             }
-            queue.update(change, &entry, LEASED, now + asked.lease)?;
+            queue.update(change, &entry, LEASED, now + request.lease)?;
             bytes += entry.url.len() + entry.note.len();
             let (crawl, key) = (crawl.clone(), queue.key.clone());
             items.push(Item {

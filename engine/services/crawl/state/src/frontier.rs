@@ -12,7 +12,7 @@ pub(crate) const SCHEDULED: i64 = 1;
 pub(crate) const LEASED: i64 = 2;
 pub const DONE: i64 = 3;
 /// The maximum number of rows that one command removes or scans.
-pub const PIECE: usize = 4000;
+pub const BATCH_ROWS: usize = 4000;
 /// The number of low bits of a rank that keep URLs of equal priority in arrival order.
 pub(crate) const SERIAL_BITS: u32 = 40;
 
@@ -38,12 +38,12 @@ macro_rules! entries {
 pub struct Queue {
     pub id: i64,
     pub key: String,
-    /// The numbers of URLs in total, not yet done, and counted against `most`.
+    /// The numbers of URLs in total, not yet done, and counted against `budget`.
     pub known: i64,
     pub open: i64,
     pub fetched: i64,
     /// The URL budget; 0 means unlimited.
-    pub most: i64,
+    pub budget: i64,
     pub delay: Option<i64>,
     pub ready_at: i64,
     pub blocked_until: i64,
@@ -73,7 +73,7 @@ impl Queue {
             known: row.get(2)?,
             open: row.get(3)?,
             fetched: row.get(4)?,
-            most: row.get(5)?,
+            budget: row.get(5)?,
             delay: row.get(6)?,
             ready_at: row.get(7)?,
             blocked_until: row.get(8)?,
@@ -93,10 +93,10 @@ impl Queue {
         reader: Reader<'_>,
         crawl: i64,
         key: &str,
-        most: usize,
+        limit: usize,
     ) -> Result<Vec<Queue>, SqlError> {
         let sql = queues!("WHERE crawl = ?1 AND key > ?2 ORDER BY key LIMIT ?3");
-        reader.all(sql, params![crawl, key, most as i64], Queue::read)
+        reader.all(sql, params![crawl, key, limit as i64], Queue::read)
     }
 
     /// Reads the queues that have a URL ready, longest-waiting first.
@@ -104,17 +104,17 @@ impl Queue {
         reader: Reader<'_>,
         crawl: i64,
         now: i64,
-        most: usize,
+        limit: usize,
     ) -> Result<Vec<Queue>, SqlError> {
         let sql = queues!("WHERE crawl = ?1 AND next_at <= ?2 ORDER BY next_at, id LIMIT ?3");
-        reader.all(sql, params![crawl, now, most as i64], Queue::read)
+        reader.all(sql, params![crawl, now, limit as i64], Queue::read)
     }
 
     /// Returns the number of new URLs that the budget still allows.
-    pub fn room(&self, most: i64) -> usize {
-        match most {
+    pub fn remaining_budget(&self, budget: i64) -> usize {
+        match budget {
             0 => usize::MAX,
-            most => (most - self.fetched).max(0) as usize,
+            budget => (budget - self.fetched).max(0) as usize,
         }
     }
 
@@ -131,41 +131,41 @@ impl Queue {
         &self,
         reader: Reader<'_>,
         url: &str,
-        most: usize,
+        limit: usize,
     ) -> Result<Vec<Entry>, SqlError> {
         let sql = entries!("WHERE queue = ?1 AND url > ?2 ORDER BY url LIMIT ?3");
-        reader.all(sql, params![self.id, url, most as i64], Entry::read)
+        reader.all(sql, params![self.id, url, limit as i64], Entry::read)
     }
 
-    /// Reads the next URLs, including at most `most_new` new ones. Due and new URLs alternate, so that neither kind
+    /// Reads the next URLs, including at most `max_new` new ones. Due and new URLs alternate, so that neither kind
     /// starves.
     pub fn next(
         &self,
         reader: Reader<'_>,
         now: i64,
-        most: usize,
-        most_new: usize,
+        limit: usize,
+        max_new: usize,
     ) -> Result<Vec<Entry>, SqlError> {
         let sql = entries!(
             "INDEXED BY crawl_open WHERE queue = ?1 AND state = ?2 AND state < 3 AND rank <= ?3 ORDER BY rank LIMIT ?4"
         );
-        let first = |state: i64, until: i64, most: usize| {
+        let first = |state: i64, until: i64, limit: usize| {
             reader.all(
                 sql,
-                params![self.id, state, until, most as i64],
+                params![self.id, state, until, limit as i64],
                 Entry::read,
             )
         };
-        let mut due = first(LEASED, now, most)?;
-        due.extend(first(SCHEDULED, now, most - due.len())?);
-        let mut new = first(NEW, i64::MAX, most.min(most_new))?.into_iter();
+        let mut due = first(LEASED, now, limit)?;
+        due.extend(first(SCHEDULED, now, limit - due.len())?);
+        let mut new = first(NEW, i64::MAX, limit.min(max_new))?.into_iter();
         let mut all = Vec::new();
         for entry in due {
             all.push(entry);
             all.extend(new.next());
         }
         all.extend(new);
-        all.truncate(most);
+        all.truncate(limit);
         Ok(all)
     }
 
@@ -245,7 +245,7 @@ impl Queue {
             "UPDATE crawl_queues SET known = ?2, open = ?3, fetched = ?4, most = ?5, delay = ?6, ready_at = ?7, \
              blocked_until = ?8, next_at = ?9 WHERE id = ?1",
             params![
-                self.id, self.known, self.open, self.fetched, self.most, self.delay, self.ready_at, self.blocked_until, next_at
+                self.id, self.known, self.open, self.fetched, self.budget, self.delay, self.ready_at, self.blocked_until, next_at
             ],
         )?;
         Ok(())
@@ -358,7 +358,7 @@ pub(crate) fn sweep(change: &Change<'_>) -> Result<(), SqlError> {
         "DELETE FROM crawl_roots WHERE crawl = ?1 AND ?2",
         "DELETE FROM crawl_crawls WHERE number = ?1 AND ?2",
     ];
-    let mut left = PIECE as i64;
+    let mut left = BATCH_ROWS as i64;
     // A statement runs only when the previous ones have no rows left to delete.
     let mut remove = |statements: &[&'static str], id: i64| {
         statements.iter().try_for_each(|sql| {
@@ -368,13 +368,13 @@ pub(crate) fn sweep(change: &Change<'_>) -> Result<(), SqlError> {
             Ok::<_, SqlError>(())
         })
     };
-    for queue in Queue::after(**change, 0, "", PIECE)? {
+    for queue in Queue::after(**change, 0, "", BATCH_ROWS)? {
         remove(&OF_QUEUE, queue.id)?;
     }
     let Some(crawl) = discarded_crawl(**change)? else {
         return Ok(());
     };
-    match &Queue::after(**change, crawl, "", PIECE)?[..] {
+    match &Queue::after(**change, crawl, "", BATCH_ROWS)?[..] {
         [] => remove(&OF_CRAWL, crawl),
         queues => queues.iter().try_for_each(|queue| queue.discard(change)),
     }

@@ -105,7 +105,7 @@ impl CrawlJob {
         ];
         let further = further.iter().filter(|(count, _)| *count > 0);
         let further: String = further
-            .map(|(count, what)| format!(", {count} {what}"))
+            .map(|(count, description)| format!(", {count} {description}"))
             .collect();
         format!(
             "{} pages, {}{further}",
@@ -137,9 +137,9 @@ impl CrawlJob {
 
     #[doc(hidden)]
     pub fn note(&mut self, note: Note, count: u64, example: &str) {
-        let (name, what) = note.words();
+        let (name, description) = note.words();
         let noted = self.notes.entry(name.to_owned()).or_insert_with(|| Noted {
-            what: what.to_owned(),
+            what: description.to_owned(),
             count: 0,
             example: example[..example.floor_char_boundary(300)].to_owned(),
         });
@@ -234,17 +234,17 @@ impl Job {
         )
     }
 
-    /// Returns the number of new URLs that the budgets allow for a queue, given `taken` URLs in flight in other queues.
-    pub fn room(&self, queue: &Queue, taken: usize) -> usize {
+    /// Returns the number of new URLs that the budgets allow for a queue, given `in_flight` URLs in flight in other queues.
+    pub fn remaining_budget(&self, queue: &Queue, in_flight: usize) -> usize {
         let options = &self.told.options;
-        let of_job = (options.most_pages() - self.fetched - taken as i64).max(0);
+        let of_job = (options.page_limit() - self.fetched - in_flight as i64).max(0);
         queue
-            .room(options.max_pages_per_host.map_or(0, i64::from))
+            .remaining_budget(options.max_pages_per_host.map_or(0, i64::from))
             .min(of_job as usize)
     }
 
     pub fn save_queue(&self, change: &Change<'_>, queue: &Queue) -> Result<(), SqlError> {
-        match self.room(queue, 0) {
+        match self.remaining_budget(queue, 0) {
             0 => queue.save(change, &[SCHEDULED]),
             _ => queue.save(change, &[SCHEDULED, NEW]),
         }
@@ -260,10 +260,10 @@ pub fn find(reader: Reader<'_>, id: &str) -> Result<Option<CrawlJob>, SqlError> 
 pub fn newest(
     reader: Reader<'_>,
     before: Option<&str>,
-    most: usize,
+    limit: usize,
 ) -> Result<Vec<CrawlJob>, SqlError> {
     let sql = "SELECT number, job FROM crawl_crawls WHERE name < ?1 AND is_job = 1 ORDER BY name DESC LIMIT ?2";
-    reader.all(sql, params![before.unwrap_or("~"), most as i64], |row| {
+    reader.all(sql, params![before.unwrap_or("~"), limit as i64], |row| {
         Ok(Job::read(row)?.told)
     })
 }

@@ -158,7 +158,7 @@ impl Options {
         selection.to_string()
     }
 
-    pub(crate) fn most_pages(&self) -> i64 {
+    pub(crate) fn page_limit(&self) -> i64 {
         self.max_pages.map_or(1_000_000, i64::from)
     }
 }

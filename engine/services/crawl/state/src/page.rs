@@ -125,11 +125,11 @@ pub fn pages_after(
     reader: Reader<'_>,
     job: &str,
     after: u64,
-    most: usize,
+    limit: usize,
 ) -> Result<Vec<CrawledPage>, SqlError> {
     let sql = "SELECT id, url, page, crawl FROM crawl_pages \
                WHERE crawl = (SELECT number FROM crawl_crawls WHERE name = ?1 AND is_job = 1) AND id > ?2 ORDER BY id LIMIT ?3";
-    reader.all(sql, params![job, after.cast_signed(), most as i64], |row| {
+    reader.all(sql, params![job, after.cast_signed(), limit as i64], |row| {
         let (url, page): (String, Page) = (row.get(1)?, decode(row.get_ref(2)?.as_blob()?)?);
         let (depth, cash): (u32, i64) = reader.one(
             "SELECT depth, cash FROM crawl_urls \

@@ -49,7 +49,7 @@ pub(crate) struct Recording<'a> {
     /// The crawler's clock.
     now: i64,
     gathered: Vec<Gathered>,
-    places: BTreeMap<String, usize>,
+    indexes: BTreeMap<String, usize>,
     mutant: Option<Mutant>,
 }
 
@@ -62,7 +62,7 @@ impl<'a> Recording<'a> {
             queues,
             now,
             gathered: Vec::new(),
-            places: BTreeMap::new(),
+            indexes: BTreeMap::new(),
             mutant,
         }
     }
@@ -94,7 +94,7 @@ impl<'a> Recording<'a> {
             }
             Report::SlowDown { host, pause } => {
                 if pause >= LONG_PAUSE {
-                    self.tell_wait(&host, "is owed a pause", pause);
+                    self.report_wait(&host, "is owed a pause", pause);
                 }
                 self.owe(&host, pause)?;
             }
@@ -108,7 +108,7 @@ impl<'a> Recording<'a> {
         Ok(())
     }
 
-    fn tell_wait(&mut self, host: &str, cause: &str, pause: i64) {
+    fn report_wait(&mut self, host: &str, cause: &str, pause: i64) {
         let until = date(millis(self.change.time()) + pause);
         self.job.told.waits = Some(format!("{host} {cause}, and is not asked until {until}"));
     }
@@ -133,14 +133,14 @@ impl<'a> Recording<'a> {
         } = found;
         for link in links {
             let cash = cash + if link.is_fresh { UNIT } else { 0 };
-            match self.places.get(&link.url) {
-                Some(place) => {
-                    let known = &mut self.gathered[*place];
+            match self.indexes.get(&link.url) {
+                Some(index) => {
+                    let known = &mut self.gathered[*index];
                     known.link.kind = known.link.kind.min(link.kind);
                     (known.depth, known.cash) = (known.depth.min(depth), known.cash + cash);
                 }
                 None => {
-                    self.places.insert(link.url.clone(), self.gathered.len());
+                    self.indexes.insert(link.url.clone(), self.gathered.len());
                     self.gathered.push(Gathered {
                         link,
                         depth,
@@ -233,8 +233,8 @@ impl<'a> Recording<'a> {
 
     /// Returns the reason, if any, for not adding a newly discovered URL to the frontier.
     fn skip_reason(&self, queue: i64, link: &Link) -> Result<Option<Note>, SqlError> {
-        let told = &self.job.told;
-        if told.waiting >= (told.options.most_pages() as u64 * WAITING.0).max(WAITING.1) {
+        let info = &self.job.told;
+        if info.waiting >= (info.options.page_limit() as u64 * WAITING.0).max(WAITING.1) {
             return Ok(Some(Note::FrontierFull));
         }
         let Some(family) = link
@@ -284,8 +284,12 @@ impl<'a> Recording<'a> {
             self.job.retrying += 1;
             entry.attempts += 1;
             let after = RETRY_AFTER << (2 * (entry.attempts - 1));
-            if let (Visit::Missed(why), LONG_PAUSE..) = (&visited.visit, after) {
-                self.tell_wait(host_of(&entry.url), &format!("has failed ({why})"), after);
+            if let (Visit::Missed(reason), LONG_PAUSE..) = (&visited.visit, after) {
+                self.report_wait(
+                    host_of(&entry.url),
+                    &format!("has failed ({reason})"),
+                    after,
+                );
             }
             Some(after)
         } else {
@@ -376,7 +380,7 @@ impl<'a> Recording<'a> {
         visited: Visited,
     ) -> Option<Option<Facts>> {
         let kind = Kind::of(entry.kind.into());
-        let whole = if kind.is_list() {
+        let success = if kind.is_list() {
             Outcome::Sitemap
         } else {
             Outcome::Read
@@ -385,9 +389,9 @@ impl<'a> Recording<'a> {
             (visited.wall, visited.status, page.visits + 1);
         let facts;
         (page.outcome, page.detail, facts) = match visited.visit {
-            Visit::Unchanged => (whole, None, None),
-            Visit::Missed(why) | Visit::Unasked(why) => (Outcome::Failed, Some(why), None),
-            Visit::Failed(why) => (Outcome::Failed, Some(why), Some(None)),
+            Visit::Unchanged => (success, None, None),
+            Visit::Missed(reason) | Visit::Unasked(reason) => (Outcome::Failed, Some(reason), None),
+            Visit::Failed(reason) => (Outcome::Failed, Some(reason), Some(None)),
             Visit::Forbidden => (Outcome::Forbidden, None, Some(None)),
             Visit::Excluded => (Outcome::Excluded, None, Some(None)),
             Visit::Redirected(target) => {
@@ -407,8 +411,10 @@ impl<'a> Recording<'a> {
                     page.modified_at = read.modified;
                 } else if page.content != read.content {
                     // The header may give a template's modification time, which predates the change.
-                    let told = read.modified.filter(|told| Some(*told) > page.modified_at);
-                    page.modified_at = Some(told.unwrap_or(visited.wall));
+                    let reported = read
+                        .modified
+                        .filter(|reported| Some(*reported) > page.modified_at);
+                    page.modified_at = Some(reported.unwrap_or(visited.wall));
                     page.changes += 1;
                 }
                 self.job.told.bytes += read.bytes;
@@ -417,63 +423,66 @@ impl<'a> Recording<'a> {
                 (page.validators, page.is_archived) =
                     (read.validators, self.job.told.options.archive);
                 page.title = read.facts.as_ref().and_then(|facts| facts.title.clone());
-                (whole, None, Some(read.facts))
+                (success, None, Some(read.facts))
             }
         };
         // Clear the validators: a 304 would confirm facts that are no longer stored.
-        if facts.is_some() && page.outcome != whole {
+        if facts.is_some() && page.outcome != success {
             page.validators = Default::default();
         }
         if kind == Kind::Root {
-            let (told, start) = (
+            let (reported, start) = (
                 &mut self.job.told,
                 format!("{} cannot be read: ", entry.url),
             );
-            told.reason.take_if(|reason| reason.starts_with(&start));
-            let why = match page.outcome {
+            reported.reason.take_if(|reason| reason.starts_with(&start));
+            let reason = match page.outcome {
                 Outcome::Forbidden => {
                     Some("robots.txt forbids it (ignore-robots is for your own site)")
                 }
                 Outcome::Failed => page.detail.as_deref(),
                 _ => None,
             };
-            told.reason = told.reason.take().or(why.map(|why| start + why));
+            reported.reason = reported
+                .reason
+                .take()
+                .or(reason.map(|reason| start + reason));
         }
         facts
     }
 
     fn count(&mut self, url: &str, before: Option<&Page>, page: &Page) {
-        let told = &mut self.job.told;
+        let info = &mut self.job.told;
         for (outcome, step) in [
             (before.map(|page| page.outcome), -1),
             (Some(page.outcome), 1),
         ] {
             let counter = match outcome {
-                Some(Outcome::Read) => &mut told.pages,
-                Some(Outcome::Redirected) => &mut told.redirects,
-                Some(Outcome::Failed) => &mut told.failed,
-                Some(Outcome::Forbidden) => &mut told.forbidden,
+                Some(Outcome::Read) => &mut info.pages,
+                Some(Outcome::Redirected) => &mut info.redirects,
+                Some(Outcome::Failed) => &mut info.failed,
+                Some(Outcome::Forbidden) => &mut info.forbidden,
                 Some(Outcome::Sitemap | Outcome::Excluded) | None => continue,
             };
             *counter = counter.saturating_add_signed(step);
         }
         if let Some(before) = before {
-            told.revisits += 1;
-            told.changes += u64::from(page.changes - before.changes);
+            info.revisits += 1;
+            info.changes += u64::from(page.changes - before.changes);
             match before.outcome {
                 _ if before.outcome == page.outcome => {}
-                Outcome::Failed => told.retract(Note::Failed, url),
-                Outcome::Forbidden => told.retract(Note::Forbidden, url),
+                Outcome::Failed => info.retract(Note::Failed, url),
+                Outcome::Forbidden => info.retract(Note::Forbidden, url),
                 _ => {}
             }
         }
         match (page.outcome, &page.detail, &page.similar_to) {
             _ if before.is_some_and(|before| before.outcome == page.outcome) => {}
-            (Outcome::Failed, Some(why), _) => {
-                told.note(Note::Failed, 1, &format!("{url} ({why})"))
+            (Outcome::Failed, Some(reason), _) => {
+                info.note(Note::Failed, 1, &format!("{url} ({reason})"))
             }
-            (Outcome::Forbidden, ..) => told.note(Note::Forbidden, 1, url),
-            (.., Some(other)) => told.note(Note::Similar, 1, &format!("{url} (like {other})")),
+            (Outcome::Forbidden, ..) => info.note(Note::Forbidden, 1, url),
+            (.., Some(other)) => info.note(Note::Similar, 1, &format!("{url} (like {other})")),
             _ => {}
         }
     }

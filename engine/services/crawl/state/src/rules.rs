@@ -73,8 +73,8 @@ impl Options {
 
     /// Validates the options and canonicalizes the start URLs.
     pub fn checked(mut self) -> Result<Options, String> {
-        let given = std::mem::take(&mut self.urls);
-        if !(1..=STARTS).contains(&given.len()) {
+        let raw_urls = std::mem::take(&mut self.urls);
+        if !(1..=STARTS).contains(&raw_urls.len()) {
             return Err("a job requires between 1 and 10,000 start URLs".to_owned());
         }
         if serde_json::to_string(&self).map_or(0, |all| all.len()) > OPTION_BYTES {
@@ -108,7 +108,7 @@ impl Options {
                 "invalid index name `{name}`: use lower-case letters, digits, `.`, `_` and `-`, starting with a letter or digit"
             ));
         }
-        for text in given {
+        for text in raw_urls {
             let target = urls::parse(&address::whole(text.trim())?, URL_BYTES);
             let target =
                 target.map_err(|problem| format!("`{text}` is not a valid URL: {problem}"))?;
@@ -129,14 +129,14 @@ impl Rules {
     pub fn new(options: Options, roots: &[String]) -> Result<Rules, String> {
         let root = |url: &String| {
             let url = Url::parse(url).ok()?;
-            let (folder, last) = url.path().rsplit_once('/')?;
-            let folder = match options.scope {
+            let (directory, last) = url.path().rsplit_once('/')?;
+            let directory = match options.scope {
                 // `/docs` is a directory, and `/docs/index.html` is a file in one.
-                Some(Scope::Prefix) if last.is_empty() || last.contains('.') => folder,
+                Some(Scope::Prefix) if last.is_empty() || last.contains('.') => directory,
                 Some(Scope::Prefix) => url.path(),
                 _ => "",
             };
-            Some((site(&url).to_owned(), folder.to_owned()))
+            Some((site(&url).to_owned(), directory.to_owned()))
         };
         Ok(Rules {
             exclude: patterns("exclude", &options.exclude)?,
@@ -147,7 +147,7 @@ impl Rules {
     }
 
     /// Returns the directories of the roots on a site.
-    fn folders<'a>(&'a self, site: &'a str) -> impl Iterator<Item = &'a str> {
+    fn directories<'a>(&'a self, site: &'a str) -> impl Iterator<Item = &'a str> {
         let from = self.roots.range((site.to_owned(), String::new())..);
         from.take_while(move |root| root.0 == site)
             .map(|root| root.1.as_str())
@@ -155,7 +155,7 @@ impl Rules {
 
     /// Returns whether the scope includes pages on this URL's host.
     pub fn has_site(&self, url: &Url) -> bool {
-        let is_root = |site| self.folders(site).next().is_some();
+        let is_root = |site| self.directories(site).next().is_some();
         let own = site(url);
         match self.options.scope.unwrap_or_default() {
             Scope::Any => true,
@@ -170,12 +170,12 @@ impl Rules {
     }
 
     pub fn is_in_scope(&self, url: &Url) -> bool {
-        let is_within = |folder| {
-            let rest = url.path().strip_prefix(folder);
+        let is_within = |directory| {
+            let rest = url.path().strip_prefix(directory);
             rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
         };
         match self.options.scope {
-            Some(Scope::Prefix) => self.folders(site(url)).any(is_within),
+            Some(Scope::Prefix) => self.directories(site(url)).any(is_within),
             _ => self.has_site(url),
         }
     }
@@ -237,10 +237,14 @@ impl Rules {
         };
         let usual = if is_local { Duration::ZERO } else { DELAY };
         let own = self.options.delay.map_or(usual, |span| span.0);
-        let asked = robots.crawl_delay().filter(|_| !self.options.ignore_robots);
-        let asked = Duration::try_from_secs_f64(asked.unwrap_or_default()).unwrap_or_default();
-        let most = self.options.max_delay.map_or(MAX_DELAY, |span| span.0);
-        (own.max(asked.min(most)), asked > most.max(own))
+        let requested = robots.crawl_delay().filter(|_| !self.options.ignore_robots);
+        let requested =
+            Duration::try_from_secs_f64(requested.unwrap_or_default()).unwrap_or_default();
+        let max_delay = self.options.max_delay.map_or(MAX_DELAY, |span| span.0);
+        (
+            own.max(requested.min(max_delay)),
+            requested > max_delay.max(own),
+        )
     }
 
     pub fn page_bytes(&self) -> u64 {
@@ -251,9 +255,9 @@ impl Rules {
 }
 
 fn family(url: &Url, canonical: &str, depth: u32, archive_year: Option<u32>) -> Option<Family> {
-    let family = |name: &str, most, note| Family {
+    let family = |name: &str, limit, note| Family {
         name: url_hash(name).cast_signed(),
-        most,
+        most: limit,
         note,
     };
     let dated = (depth > traps::NEAR)
@@ -290,7 +294,7 @@ mod tests {
 
     #[test]
     fn scopes_end_at_whole_names() {
-        for (scope, root, url, wanted) in [
+        for (scope, root, url, expected) in [
             (Scope::Host, "https://a.org/x", "http://www.a.org/y", true),
             (Scope::Host, "https://www.a.org/", "https://a.org/", true),
             (Scope::Host, "https://a.org/", "https://a.org:8443/", false),
@@ -323,12 +327,16 @@ mod tests {
             (Scope::Prefix, "https://a.org/", "https://a.org/b", true),
             (Scope::Any, "https://a.org/", "https://b.org/", true),
         ] {
-            assert_eq!(follows(scope, root, url), wanted, "{scope:?} {root} {url}");
+            assert_eq!(
+                follows(scope, root, url),
+                expected,
+                "{scope:?} {root} {url}"
+            );
         }
     }
 
     #[test]
-    fn start_urls_are_completed_or_refused() {
+    fn start_urls_are_completed_or_rejected() {
         let checked = |url: &str| {
             Options {
                 urls: vec![url.into()],

@@ -4,7 +4,7 @@ use crate::{
     Command, CrawlError, CrawlJob, Done, Mutant, Options, Status,
     command::{Found, Kind, Link, Results, Trail},
     date, foreign,
-    frontier::{self, DONE, PIECE, Queue, SCHEDULED},
+    frontier::{self, BATCH_ROWS, DONE, Queue, SCHEDULED},
     job::{Job, Reopening},
     millis,
     record::Recording,
@@ -139,9 +139,9 @@ impl Crawls {
         let has_ended = matches!(job.told.status, Status::Finished | Status::Failed);
         let is_timed_out = before.max_time.is_some_and(|span| job.ran >= span.millis());
         if job.is_spent && !is_timed_out && before == job.told.options {
-            let why = job.told.reason.unwrap_or_default();
+            let reason = job.told.reason.unwrap_or_default();
             return Err(Fault::Refused(CrawlError::NotNow(format!(
-                "{why}: raise the limit to resume"
+                "{reason}: raise the limit to resume"
             ))));
         }
         job.stop_ending();
@@ -244,22 +244,22 @@ fn begin(change: &Change<'_>, node: i64, wall: i64) -> Result<Done, SqlError> {
 }
 
 pub(crate) fn end_if_done(change: &Change<'_>, job: &mut Job) -> Result<(), SqlError> {
-    let (told, options) = (&job.told, &job.told.options);
+    let (info, options) = (&job.told, &job.told.options);
     let is_over =
         job.reopening.is_none() && frontier::next_after(**change, job.number, -1)?.is_none();
-    let has_all_pages = job.fetched >= options.most_pages();
+    let has_all_pages = job.fetched >= options.page_limit();
     let budget = match () {
-        () if is_over && told.waiting == 0 => None,
+        () if is_over && info.waiting == 0 => None,
         () if options
             .max_time
             .is_some_and(|span| job.ran >= span.millis()) =>
         {
             Some("time")
         }
-        () if options.max_bytes.is_some_and(|size| told.bytes >= size.0) => Some("bytes"),
+        () if options.max_bytes.is_some_and(|size| info.bytes >= size.0) => Some("bytes"),
         () if has_all_pages
             && (is_over
-                || (job.retrying == 0 && options.revisit.is_none() && told.waiting > 0)) =>
+                || (job.retrying == 0 && options.revisit.is_none() && info.waiting > 0)) =>
         {
             Some("pages")
         }
@@ -274,16 +274,16 @@ pub(crate) fn end_if_done(change: &Change<'_>, job: &mut Job) -> Result<(), SqlE
     if job.wait_for_index() {
         return Ok(());
     }
-    let told = &mut job.told;
+    let info = &mut job.told;
     job.is_spent = budget.is_some();
-    told.finished_at = Some(date(millis(change.time())));
-    (told.status, told.waits) = (Status::Finished, None);
+    info.finished_at = Some(date(millis(change.time())));
+    (info.status, info.waits) = (Status::Finished, None);
     match budget {
-        Some(budget) => told.reason = Some(format!("the budget of {budget} is used up")),
-        None if told.pages == 0 => {
-            told.status = Status::Failed;
-            let none = || format!("{} leads to no page that could be read", told.url);
-            told.reason = Some(told.reason.clone().unwrap_or_else(none));
+        Some(budget) => info.reason = Some(format!("the budget of {budget} is used up")),
+        None if info.pages == 0 => {
+            info.status = Status::Failed;
+            let none = || format!("{} leads to no page that could be read", info.url);
+            info.reason = Some(info.reason.clone().unwrap_or_else(none));
         }
         None => {}
     }
@@ -293,7 +293,7 @@ pub(crate) fn end_if_done(change: &Change<'_>, job: &mut Job) -> Result<(), SqlE
 /// Rescans one chunk of a resumed job's queues.
 fn reopen(change: &Change<'_>, mut job: Job) -> Result<(), SqlError> {
     let mut at = job.reopening.take().unwrap_or_default();
-    let mut left = PIECE;
+    let mut left = BATCH_ROWS;
     while let Some(mut queue) = Queue::after(**change, job.number, &at.queue, 1)?.pop() {
         let entries =
             queue.entries_after(**change, &at.url, if at.refetches { left } else { 0 })?;

@@ -15,8 +15,8 @@ use holdfast_api::{
     backend::{COMMAND, READ},
     operations,
     table::{
-        Access, BodyLimit, Caching, Call, Content, Effect, Head, Kind, Operation, Parameter, Path,
-        Place, Reply, RequestBody,
+        Access, BodyLimit, Caching, Call, Content, Effect, Head, Kind, Operation, Parameter,
+        ParameterLocation, Path, Reply, RequestBody,
     },
     typed,
 };
@@ -32,7 +32,7 @@ operations! {
     #[non_exhaustive]
     Tree: GetRequest => TreeReply, at "/v1/document-trees/{+name}", by tree,
         Operation::read::<Self>("documentsTree", READS, "Get a document as lossless JSON", "The document's nodes.")
-            .refusing(&[&[P::NotFound], READ])
+            .with_errors(&[&[P::NotFound], READ])
             .verb("tree", &[]),
         show: |reply| format!("{:#}\n", Value::Object(reply.roots.clone()));
 
@@ -40,7 +40,7 @@ operations! {
     #[non_exhaustive]
     Changes: ChangesRequest => ChangesReply, at "/v1/document-changes", by changes,
         Operation::read::<Self>("documentsChanges", READS, "List the documents that have changed since a position", "A page of changes.")
-            .refusing(&[&[P::Compacted], READ])
+            .with_errors(&[&[P::Compacted], READ])
             .verb("changes", &[]),
         show: show_changes;
 }
@@ -103,7 +103,7 @@ pub(super) const UPDATES: Path = Path {
     label: "documents",
     parameters: &[Parameter {
         name: "name",
-        place: Place::Path,
+        place: ParameterLocation::Path,
         kind: Kind::Text,
         about: "The document.",
     }],

@@ -3,11 +3,11 @@
 use super::{READS, VersionRequest, VersionsRequest, WRITES, in_one_line, versions::list};
 use crate::{
     edit::{Changes, edit},
-    load::{DECODED, Loaded, Wanted},
+    load::{DECODED, DocumentRequest, Loaded},
     versions::{Origin, Version},
 };
 use holdfast_api::{
-    Answer, Consistency, HandlerResult, ProblemKind as P, RequestContext,
+    Consistency, HandlerResult, ProblemKind as P, RequestContext, TypedResponse,
     backend::{COMMAND, READ},
     operations,
     table::{Operation, Reply},
@@ -24,7 +24,7 @@ operations! {
     #[non_exhaustive]
     History: VersionsRequest => HistoryReply, at "/v1/document-history/{+name}", by history,
         Operation::read::<Self>("documentsHistory", READS, "List the versions of a document with their authors", "All versions.")
-            .refusing(&[&[P::NotFound], READ])
+            .with_errors(&[&[P::NotFound], READ])
             .verb("history", &[]),
         header: "VERSION\tSAVED\tAUTHORS",
         show: show_history;
@@ -40,7 +40,7 @@ operations! {
             Reply::nothing("The version was restored, as a new edit."),
         )
         .with_body::<Self>("The name of the version.")
-        .refusing(&[&[P::NotFound, P::QuotaReached], COMMAND, READ])
+        .with_errors(&[&[P::NotFound, P::QuotaReached], COMMAND, READ])
         .verb("restore", &[("version", "")]),
         show: |()| "restored\n".to_owned();
 }
@@ -71,7 +71,7 @@ pub struct HistoryEntry {
 async fn history(ctx: RequestContext<'_>, request: VersionsRequest) -> HandlerResult<HistoryReply> {
     let entry = |version: Version| HistoryEntry {
         version: version.version,
-        kept_at: time::format(version.kept_at),
+        kept_at: time::format(version.saved_at),
         is_automatic: version.origin == Origin::Automatic,
         authors: version.authors,
     };
@@ -94,12 +94,12 @@ async fn restore(
     ctx: RequestContext<'_>,
     VersionRequest { name, version }: VersionRequest,
 ) -> HandlerResult<()> {
-    let wanted = Wanted {
+    let request = DocumentRequest {
         name: name.clone(),
         version: Some(version),
         consistency: Consistency::Linearizable,
     };
-    let Loaded::Version(earlier) = wanted.load(&ctx, DECODED).await? else {
+    let Loaded::Version(earlier) = request.load(&ctx, DECODED).await? else {
         unreachable!("a version was requested");
     };
     let make = move |edit: &mut Edit<'_>| {
@@ -121,5 +121,5 @@ async fn restore(
         only_remove: false,
     };
     let is_replayed = edit(&ctx, &name, Quorum::Majority, changes).await?;
-    Ok(Answer::from(()).replayed(is_replayed))
+    Ok(TypedResponse::from(()).replayed(is_replayed))
 }

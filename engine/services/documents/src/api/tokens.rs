@@ -8,7 +8,7 @@ use crate::{
     lifecycle::{Lifecycle, LifecycleCommand},
 };
 use holdfast_api::{
-    Answer, HandlerResult, Problem, RequestContext,
+    HandlerResult, Problem, RequestContext, TypedResponse,
     backend::{COMMAND, READ},
     operations,
     table::{Operation, Reply},
@@ -35,7 +35,7 @@ operations! {
         )
         .with_body::<Self>("The user, and the token's permissions and lifetime.")
         .taking(&[])
-        .refusing(&[COMMAND, READ])
+        .with_errors(&[COMMAND, READ])
         .verb("token", &[("user", "")]),
         show: |reply| format!("{}\n", reply.token);
 
@@ -49,7 +49,7 @@ operations! {
             "Revoke the tokens that have been issued for a document, to one user or to all",
             Reply::nothing("The tokens were revoked. Their sockets close within 10 seconds."),
         )
-        .refusing(&[COMMAND])
+        .with_errors(&[COMMAND])
         .verb("revoke", &[]),
         show: |()| "revoked\n".to_owned();
 }
@@ -108,7 +108,7 @@ async fn token(ctx: RequestContext<'_>, request: TokenRequest) -> HandlerResult<
         token: access::issue(Rooms::of(ctx.parts), ctx.identity.actor, &claims).await?,
         expires_at: time::format(claims.expires_at),
     };
-    Ok(Answer::from(reply).with(header::CACHE_CONTROL, "no-store"))
+    Ok(TypedResponse::from(reply).with(header::CACHE_CONTROL, "no-store"))
 }
 
 /// A request to revoke tokens.
@@ -131,7 +131,7 @@ async fn revoke(
     let command = LifecycleCommand::RevokeTokens { name, user };
     let proposed = ctx.propose::<Lifecycle>(&command).await?;
     proposed.outcome.map_err(to_problem)?;
-    Ok(Answer::from(()).replayed(proposed.replayed))
+    Ok(TypedResponse::from(()).replayed(proposed.replayed))
 }
 
 fn check_user(user: &str) -> Result<(), Problem> {

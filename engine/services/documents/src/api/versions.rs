@@ -3,11 +3,11 @@
 use super::{READS, WRITES, in_one_line, to_problem};
 use crate::{
     Command, Documents, DocumentsError, content,
-    load::{COMPARED, Wanted},
+    load::{COMPARED, DocumentRequest},
     store, versions,
 };
 use holdfast_api::{
-    Answer, Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext,
+    Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, TypedResponse,
     backend::{COMMAND, READ},
     operations,
     table::{Operation, Reply},
@@ -61,7 +61,7 @@ operations! {
             "List the versions of a document",
             "All versions.",
         )
-        .refusing(&[&[P::NotFound], READ])
+        .with_errors(&[&[P::NotFound], READ])
         .verb("versions", &[]),
         header: "VERSION\tBYTES\tSAVED",
         show: show_versions;
@@ -76,7 +76,7 @@ operations! {
             Reply::nothing("The version was saved."),
         )
         .with_body::<Self>("The name of the version.")
-        .refusing(&[&[P::NotFound, P::WrongStatus, P::QuotaReached], COMMAND])
+        .with_errors(&[&[P::NotFound, P::WrongStatus, P::QuotaReached], COMMAND])
         .verb("keep", &[("version", "")]),
         show: |()| "kept\n".to_owned();
 
@@ -89,7 +89,7 @@ operations! {
             "Delete a version of a document",
             Reply::nothing("The version was deleted."),
         )
-        .refusing(&[&[P::NotFound], COMMAND])
+        .with_errors(&[&[P::NotFound], COMMAND])
         .verb("forget", &[("version", "")]),
         show: |()| "deleted\n".to_owned();
 
@@ -101,20 +101,20 @@ operations! {
             "Show the changes to a document since a version",
             "The changes.",
         )
-        .refusing(&[&[P::NotFound], READ])
+        .with_errors(&[&[P::NotFound], READ])
         .verb("compare", &[("from", "")]),
         show: show_compare;
 }
 
 async fn handle_versions(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: VersionsRequest,
 ) -> HandlerResult<VersionsReply> {
-    let found = list(&asked, request).await?;
-    let info = |one: versions::Version| VersionInfo {
-        version: one.version,
-        kept_at: time::format(one.kept_at),
-        bytes: one.bytes,
+    let found = list(&context, request).await?;
+    let info = |version: versions::Version| VersionInfo {
+        version: version.version,
+        kept_at: time::format(version.saved_at),
+        bytes: version.bytes,
     };
     let versions = found.into_iter().map(info).collect();
     Ok(VersionsReply { versions }.into())
@@ -135,9 +135,9 @@ pub(super) async fn list(
 }
 
 fn show_versions(reply: &VersionsReply) -> String {
-    let row = |one: &VersionInfo| {
-        let name = in_one_line(&one.version);
-        format!("{name}\t{}\t{}\n", one.bytes, one.kept_at)
+    let row = |version: &VersionInfo| {
+        let name = in_one_line(&version.version);
+        format!("{name}\t{}\t{}\n", version.bytes, version.kept_at)
     };
     reply.versions.iter().map(row).collect()
 }
@@ -162,16 +162,16 @@ async fn keep(
 }
 
 async fn forget(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     VersionRequest { name, version }: VersionRequest,
 ) -> HandlerResult<()> {
-    propose(asked, &Command::Forget { name, version }).await
+    propose(context, &Command::Forget { name, version }).await
 }
 
-async fn propose(ctx: RequestContext<'_>, command: &Command) -> Result<Answer<()>, Problem> {
-    let carried = ctx.propose::<Documents>(command).await?;
-    carried.outcome.map_err(to_problem)?;
-    Ok(Answer::from(()).replayed(carried.replayed))
+async fn propose(ctx: RequestContext<'_>, command: &Command) -> Result<TypedResponse<()>, Problem> {
+    let proposed = ctx.propose::<Documents>(command).await?;
+    proposed.outcome.map_err(to_problem)?;
+    Ok(TypedResponse::from(()).replayed(proposed.replayed))
 }
 
 /// A request to compare two states of a document.
@@ -222,7 +222,7 @@ pub struct Values {
 }
 
 async fn handle_compare(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: CompareRequest,
 ) -> HandlerResult<CompareReply> {
     let CompareRequest {
@@ -232,12 +232,12 @@ async fn handle_compare(
         consistency,
     } = request;
     let load = |version| {
-        Wanted {
+        DocumentRequest {
             name: name.clone(),
             version,
             consistency,
         }
-        .load(&asked, COMPARED)
+        .load(&context, COMPARED)
     };
     let (earlier, later) = (load(Some(from)).await?, load(to).await?);
     Ok(compare(earlier.document(), later.document()).into())
@@ -245,13 +245,13 @@ async fn handle_compare(
 
 fn show_compare(reply: &CompareReply) -> String {
     let mut shown = String::new();
-    for (name, pieces) in &reply.texts {
+    for (name, spans) in &reply.texts {
         let _ = writeln!(shown, "{}:", in_one_line(name));
-        for (place, piece) in pieces.iter().enumerate() {
-            let _ = match piece {
+        for (index, span) in spans.iter().enumerate() {
+            let _ = match span {
                 Piece::Kept(text) => {
-                    let is_last = place + 1 == pieces.len();
-                    write!(shown, "{}", around(text, place == 0, is_last))
+                    let is_last = index + 1 == spans.len();
+                    write!(shown, "{}", around(text, index == 0, is_last))
                 }
                 Piece::Inserted(text) => write!(shown, "{{+{text}+}}"),
                 Piece::Deleted(text) => write!(shown, "[-{text}-]"),
@@ -319,17 +319,15 @@ fn compare(earlier: &Document, later: &Document) -> CompareReply {
         }
         let shape = later.shape_of(&name).or(earlier.shape_of(&name));
         if shape == Some(Shape::Text) {
-            let pieces = later.changes_since(earlier, &name[..].into());
-            let has_new_text = pieces
-                .iter()
-                .any(|piece| !matches!(piece, Changed::Kept(_)));
+            let spans = later.changes_since(earlier, &name[..].into());
+            let has_new_text = spans.iter().any(|span| !matches!(span, Changed::Kept(_)));
             if has_new_text {
-                let pieces = pieces.into_iter().map(|piece| match piece {
+                let spans = spans.into_iter().map(|span| match span {
                     Changed::Kept(text) => Piece::Kept(text),
                     Changed::Inserted(text) => Piece::Inserted(text),
                     Changed::Deleted(text) => Piece::Deleted(text),
                 });
-                reply.texts.insert(name.clone(), pieces.collect());
+                reply.texts.insert(name.clone(), spans.collect());
             }
             // The text diff shows neither marks nor embeds.
             if has_new_text && marks_and_embeds(&from) == marks_and_embeds(&to) {
@@ -395,7 +393,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn only_what_differs_is_told() {
+    fn only_differences_are_reported() {
         let from = json!({"a": 1, "b": {"c": [1, 2, 3, 4], "d": 1}, "gone": true});
         let to = json!({"a": 1, "b": {"c": [1, 5, 4], "d": 1}, "new": null});
         let expected = (

@@ -175,7 +175,7 @@ pub fn authors_since(reader: Reader<'_>, name: &str, after: i64) -> Result<Vec<S
 }
 
 /// A change to a stored document, for its room.
-pub enum News {
+pub enum DocumentChange {
     /// An update with its number.
     Update(i64, Vec<u8>),
     /// The room must read the document itself: it was deleted, or updates were large or dropped before they were delivered.
@@ -183,23 +183,28 @@ pub enum News {
 }
 
 /// The maximum number of updates per read, and the size of each.
-const MAX_NEWS: i64 = 256;
-const MAX_NEWS_BYTES: i64 = 64 << 10;
+const MAX_CHANGES: i64 = 256;
+const MAX_CHANGE_BYTES: i64 = 64 << 10;
 
 /// Returns the updates since `after`, and the last number that they cover.
-pub fn news(reader: Reader<'_>, after: i64) -> Result<(Vec<(String, News)>, i64), SqlError> {
+pub fn changes_after(
+    reader: Reader<'_>,
+    after: i64,
+) -> Result<(Vec<(String, DocumentChange)>, i64), SqlError> {
     let sql = "SELECT number, name, CASE WHEN length(bytes) BETWEEN 1 AND ?3 THEN bytes END FROM document_updates
                WHERE number > ?1 ORDER BY number LIMIT ?2";
     let mut end = after;
-    let news = reader.all(sql, [after, MAX_NEWS, MAX_NEWS_BYTES], |row| {
+    let changes = reader.all(sql, [after, MAX_CHANGES, MAX_CHANGE_BYTES], |row| {
         end = row.get(0)?;
         let update: Option<Vec<u8>> = row.get(2)?;
         Ok((
             row.get(1)?,
-            update.map_or(News::Stale, |update| News::Update(end, update)),
+            update.map_or(DocumentChange::Stale, |update| {
+                DocumentChange::Update(end, update)
+            }),
         ))
     })?;
-    Ok((news, end))
+    Ok((changes, end))
 }
 
 /// Returns the documents of which some update after this one has been dropped.
@@ -239,10 +244,14 @@ pub fn list_within(
     let mut all = Vec::new();
     for prefix in prefixes {
         let found = list_from(reader, (after, prefix), limit)?;
-        all.extend(found.into_iter().filter(|one| one.name.starts_with(prefix)));
+        all.extend(
+            found
+                .into_iter()
+                .filter(|entry| entry.name.starts_with(prefix)),
+        );
     }
-    all.sort_by(|one, other| one.name.cmp(&other.name));
-    all.dedup_by(|one, other| one.name == other.name);
+    all.sort_by(|entry, other| entry.name.cmp(&other.name));
+    all.dedup_by(|entry, other| entry.name == other.name);
     all.truncate(limit);
     Ok(all)
 }

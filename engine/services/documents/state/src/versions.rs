@@ -15,7 +15,7 @@ pub struct Version {
     /// The name.
     pub version: String,
     /// The time it was saved, in nanoseconds since the epoch.
-    pub kept_at: u64,
+    pub saved_at: u64,
     /// The stored size.
     pub bytes: u64,
     pub origin: Origin,
@@ -34,13 +34,13 @@ pub(crate) fn keep(
     name: &str,
     version: &str,
 ) -> Result<Outcome, Fault<DocumentsError>> {
-    let refused = |rejection| Err(Fault::Refused(rejection));
+    let reject = |rejection| Err(Fault::Refused(rejection));
     if version.is_empty() || version.len() > MAX_VERSION_BYTES {
-        return refused(DocumentsError::VersionName);
+        return reject(DocumentsError::VersionName);
     }
     let known = list(**change, name)?;
     if known.iter().any(|known| known.version == version) {
-        return refused(DocumentsError::VersionExists);
+        return reject(DocumentsError::VersionExists);
     }
     if known
         .iter()
@@ -48,10 +48,10 @@ pub(crate) fn keep(
         .count()
         >= MAX_VERSIONS
     {
-        return refused(DocumentsError::TooManyVersions);
+        return reject(DocumentsError::TooManyVersions);
     }
     let Some(document) = store::read(**change, name)? else {
-        return refused(DocumentsError::NotFound);
+        return reject(DocumentsError::NotFound);
     };
 
     insert(change, name, version, Origin::Request, document)?;
@@ -68,7 +68,8 @@ pub(crate) fn keep_automatic(
     let known = list(**change, name)?;
     let sql = "SELECT coalesce(max(number), 0) FROM document_updates WHERE name = ?1";
     let changed: i64 = change.one(sql, [name], |row| row.get(0))?;
-    if changed <= last_kept(**change, name)? || known.iter().any(|known| known.version == version) {
+    if changed <= last_saved(**change, name)? || known.iter().any(|known| known.version == version)
+    {
         return Ok(());
     }
     let Some(document) = store::read(**change, name)? else {
@@ -113,7 +114,7 @@ pub(crate) fn keep_unmerged(
 }
 
 /// Returns the number of the last update in any version of a document.
-fn last_kept(reader: Reader<'_>, name: &str) -> Result<i64, SqlError> {
+fn last_saved(reader: Reader<'_>, name: &str) -> Result<i64, SqlError> {
     let sql = "SELECT coalesce(max(number), 0) FROM document_history WHERE name = ?1";
     reader.one(sql, [name], |row| row.get(0))
 }
@@ -131,7 +132,7 @@ fn insert(
         params![name, version, change.time().as_nanos() as i64, state],
     )?;
     if is_active(**change, SERVICE_NAME)? {
-        let authors = store::authors_since(**change, name, last_kept(**change, name)?)?;
+        let authors = store::authors_since(**change, name, last_saved(**change, name)?)?;
         let authors = serde_json::Value::from(authors).to_string();
         change.execute(
             "INSERT INTO document_history (name, version, number, is_automatic, authors) VALUES (?1, ?2, ?3, ?4, ?5)",
@@ -174,7 +175,7 @@ pub fn list(reader: Reader<'_>, name: &str) -> Result<Vec<Version>, SqlError> {
     reader.all(sql, [name], |row| {
         Ok(Version {
             version: row.get(0)?,
-            kept_at: row.get::<_, i64>(1)? as u64,
+            saved_at: row.get::<_, i64>(1)? as u64,
             bytes: row.get::<_, i64>(2)? as u64,
             origin: if row.get(3)? {
                 Origin::Automatic

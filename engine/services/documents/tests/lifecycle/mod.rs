@@ -41,11 +41,11 @@ fn a_name_is_used_again_with_its_initial_update_or_an_export() {
     let typed = append(&mut copy, 2, " typed");
     let export = copy.encode(&StateVector::default());
     let offline = append(&mut copy, 3, " offline");
-    let whole = copy.encode(&StateVector::default());
+    let full_state = copy.encode(&StateVector::default());
     assert_eq!(import(&engine, "notes", &export), 204);
     engine.out(&["documents", "delete", "notes"]);
 
-    for update in [&typed, &offline, &whole] {
+    for update in [&typed, &offline, &full_state] {
         assert_eq!(import(&engine, "notes", update), 400);
     }
     assert_eq!(import(&engine, "notes", &template), 204);
@@ -91,7 +91,7 @@ fn the_content_of_a_deleted_document_leaves_the_tables() {
         assert_eq!(engine.out(&["documents", "list"]), "");
     }
 
-    let tables = std::fs::read(engine.folder().join("tables.db")).unwrap();
+    let tables = std::fs::read(engine.data_dir().join("tables.db")).unwrap();
     assert!(!String::from_utf8_lossy(&tables).contains("confidential"));
 }
 

@@ -17,7 +17,7 @@ fn run(script: &str, variables: &[&str], programs: &[&str]) {
     let absent = programs
         .iter()
         .copied()
-        .find(|name| !env::split_paths(&path).any(|folder| folder.join(name).is_file()));
+        .find(|name| !env::split_paths(&path).any(|directory| directory.join(name).is_file()));
     if let Some(missing) = unset.or(absent) {
         return skip(&format!("documents, {script}: {missing} is missing"));
     }

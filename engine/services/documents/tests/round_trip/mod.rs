@@ -268,17 +268,17 @@ fn writes_without_a_quorum_reach_a_peer_and_a_backup() {
     let expected = json!({"large": "x".repeat(2_500_000), "$counters": {"views": 1}});
     assert!(get(far, "board?consistency=stale") == expected);
 
-    let backup = nodes[1].folder().with_extension("backup");
+    let backup = nodes[1].data_dir().with_extension("backup");
     nodes[1].out(&["backup", backup.to_str().unwrap(), "--stale"]);
     let mut restored = Engine::start("documents-restored").unwrap();
     restored.kill();
-    std::fs::remove_dir_all(restored.folder()).unwrap();
+    std::fs::remove_dir_all(restored.data_dir()).unwrap();
     let mut restore = std::process::Command::new(std::env::var_os(ENGINE).unwrap());
     restore
         .arg("restore")
         .arg(&backup)
         .arg("--data")
-        .arg(restored.folder());
+        .arg(restored.data_dir());
     assert!(restore.output().unwrap().status.success());
     restored.restart();
     restored.out(&["kv", "list", "--timeout", "60s"]);

@@ -4,7 +4,7 @@ use crate::{Choices, design};
 use clap::{Args, ValueEnum};
 use holdfast_cli::{
     Failure,
-    os::files::{files_within, is_folder, open_input},
+    os::files::{files_within, is_directory, open_input},
     upload::about,
 };
 use holdfast_experiment::{
@@ -135,7 +135,7 @@ fn open(file: &Path, parquet: Option<ParquetToCsv>) -> Result<Box<dyn Read>, Fai
 
 impl Analyse {
     pub(crate) fn run(&self, parquet: Option<ParquetToCsv>) -> Result<Report, Failure> {
-        let is_table = !is_folder(&self.path);
+        let is_table = !is_directory(&self.path);
         if is_table && (self.plan.is_some() || self.as_of.is_some()) {
             return Err(about(
                 &self.path,
@@ -183,23 +183,20 @@ impl Analyse {
     }
 
     fn of_directory(&self, parquet: Option<ParquetToCsv>) -> Result<Report, Failure> {
-        let folder = &self.path;
-        let all = files_within(folder).map_err(|error| about(folder, error))?;
+        let dir = &self.path;
+        let all = files_within(dir).map_err(|error| about(dir, error))?;
         let named = |begin: &str, sample: &str| {
             let is_named = |file: &&PathBuf| {
-                let inner = file.strip_prefix(folder).unwrap_or(file);
+                let inner = file.strip_prefix(dir).unwrap_or(file);
                 let is_hidden = file
                     .file_name()
                     .is_some_and(|name| name.to_string_lossy().starts_with(['.', '_', '~']));
                 inner.to_string_lossy().to_lowercase().starts_with(begin) && !is_hidden
             };
             let found: Vec<&PathBuf> = all.iter().filter(is_named).collect();
-            (!found.is_empty()).then_some(found).ok_or_else(|| {
-                about(
-                    folder,
-                    format!("has no {sample}; see --help for an example"),
-                )
-            })
+            (!found.is_empty())
+                .then_some(found)
+                .ok_or_else(|| about(dir, format!("has no {sample}; see --help for an example")))
         };
         let plan = self
             .plan
@@ -229,12 +226,12 @@ impl Analyse {
             .as_ref()
             .map(|time| events::parse_time(time, &design.plan.files))
             .transpose();
-        let as_of = as_of.map_err(|why| Failure::Invalid(format!("--as-of: {why}")))?;
+        let as_of = as_of.map_err(|reason| Failure::Invalid(format!("--as-of: {reason}")))?;
         let horizon = as_of.map_or(Horizon::Whole, Horizon::Running);
         if let Ok(sums) = named("sums/", "sums") {
             if named("exposure", "exposures").is_ok() {
                 return Err(about(
-                    folder,
+                    dir,
                     "has both sums and exposures: remove one of them",
                 ));
             }
@@ -267,7 +264,11 @@ impl Analyse {
             let text = holdfast_tabular::read(bytes, &self.choices.table);
             let text = text.map_err(|error| about(file, error))?.to_string();
             let metric = file.file_stem().unwrap_or_default().to_string_lossy();
-            let is_planned = design.plan.metrics.iter().any(|it| it.name == metric);
+            let is_planned = design
+                .plan
+                .metrics
+                .iter()
+                .any(|planned| planned.name == metric);
             if !is_planned || results.insert(metric, text).is_some() {
                 return Err(about(
                     file,
@@ -295,7 +296,7 @@ struct Directory<'a> {
 }
 
 impl Directory<'_> {
-    fn read(&mut self, kind: Kind, each: &mut Each<'_>) -> Result<(), Failure> {
+    fn read(&mut self, kind: Kind, on_row: &mut Each<'_>) -> Result<(), Failure> {
         for file in if kind == Kind::Exposures {
             &self.exposures
         } else {
@@ -306,7 +307,7 @@ impl Directory<'_> {
                 &mut open(file, self.parquet)?,
                 &self.design.plan.files,
                 self.table,
-                each,
+                on_row,
             );
             let summary = read.map_err(|fault| about(file, fault))?;
             if self.described.insert(file) {

@@ -174,11 +174,11 @@ impl Experiments {
 
 fn design(file: &Path) -> Result<Design, Failure> {
     let bytes = read_input(file, MAX_PLAN_BYTES).map_err(|error| about(file, error))?;
-    Design::read(&holdfast_money::text::decode(&bytes)).map_err(|why| about(file, why))
+    Design::read(&holdfast_money::text::decode(&bytes)).map_err(|reason| about(file, reason))
 }
 
 fn power(plan: &Path, connection: &Connection) -> Result<(), Failure> {
-    let sizing = Sizing::of(&design(plan)?).map_err(|why| about(plan, why))?;
+    let sizing = Sizing::of(&design(plan)?).map_err(|reason| about(plan, reason))?;
     Ok(match connection.json {
         true => print_json(&sizing),
         false => io::stdout().write_all(sizing.text().as_bytes()),
@@ -217,17 +217,17 @@ impl Files {
             .chain([("experiment", experiment)])
             .collect();
         for file in &self.files {
-            let taken: Taken = upload(host, connection, file, path, &parameters)
+            let receipt: Taken = upload(host, connection, file, path, &parameters)
                 .await
                 .map_err(|failure| match failure {
                     Failure::Client(error @ ClientError::Refused(_)) => about(file, error),
                     other => other,
                 })?;
             if connection.json {
-                print_json(&taken)?;
+                print_json(&receipt)?;
                 continue;
             }
-            taken
+            receipt
                 .notes
                 .iter()
                 .for_each(|note| eprintln!("{}: {note}", file.display()));
@@ -235,8 +235,8 @@ impl Files {
                 io::stdout(),
                 "{}: {} rows stored, {} skipped",
                 file.display(),
-                taken.rows,
-                taken.skipped
+                receipt.rows,
+                receipt.skipped
             )?;
         }
         Ok(())

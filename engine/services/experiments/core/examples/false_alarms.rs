@@ -8,10 +8,10 @@ use std::process::ExitCode;
 fn main() -> ExitCode {
     let mut arguments = std::env::args().skip(1);
     let experiments = arguments.next().map_or(Ok(20_000), |text| text.parse());
-    let wanted = arguments.next();
+    let filter = arguments.next();
     let cases = CASES.iter().zip(1..);
     let cases: Vec<_> = cases
-        .filter(|(case, _)| wanted.as_ref().is_none_or(|name| name == case.name))
+        .filter(|(case, _)| filter.as_ref().is_none_or(|name| name == case.name))
         .collect();
     let (Ok(experiments @ 1..), false) = (experiments, cases.is_empty()) else {
         eprintln!("usage: false_alarms [EXPERIMENTS] [CASE]");

@@ -103,10 +103,10 @@ impl Assignment<'_> {
                 .map(|audience| (Skip::Audience, audience)),
         );
         if let Some(holdout) = &plan.holdout {
-            let held = (holdout.share.0 * f64::from(BUCKETS)).round() as u32;
+            let holdout_buckets = (holdout.share.0 * f64::from(BUCKETS)).round() as u32;
             let draw = self.draw(
                 &format!("holdout/{}/", holdout.name),
-                [("out", held), ("in", BUCKETS - held)],
+                [("out", holdout_buckets), ("in", BUCKETS - holdout_buckets)],
             );
             all.push((Skip::Holdout, is_in(draw)));
         }
@@ -224,8 +224,8 @@ impl Assignment<'_> {
             add(Value::Object(variants.collect()), self.levels(at))
         });
         let factors = factors.collect();
-        let refuse = |fault: holdfast_flags::Fault| format!("audience: {}", fault.reason);
-        let (set, faults) = FlagSet::read(&json!({"flags": flags}).to_string()).map_err(refuse)?;
+        let reject = |fault: holdfast_flags::Fault| format!("audience: {}", fault.reason);
+        let (set, faults) = FlagSet::read(&json!({"flags": flags}).to_string()).map_err(reject)?;
         let fault = faults.into_iter().find(|fault| !fault.is_doubt);
         fault.map_or(
             Ok(Assigner {
@@ -233,7 +233,7 @@ impl Assignment<'_> {
                 skips,
                 factors,
             }),
-            |fault| Err(refuse(fault)),
+            |fault| Err(reject(fault)),
         )
     }
 }

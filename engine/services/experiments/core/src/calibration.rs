@@ -164,7 +164,7 @@ pub const CASES: &[Case] = &[
 ];
 
 /// A simulated unit.
-struct Person {
+struct SimulatedUnit {
     name: String,
     cluster: Option<usize>,
     arm: usize,
@@ -174,7 +174,7 @@ struct Person {
 /// The rows of one experiment.
 #[derive(Default)]
 struct Rows {
-    people: Vec<Person>,
+    population: Vec<SimulatedUnit>,
     /// The name and the baseline of each cluster.
     clusters: Vec<(String, f64)>,
     /// The unit, the time and the value of each event.
@@ -210,15 +210,15 @@ impl Rows {
         }
         for unit in 0..case.units {
             let cluster = (world == World::Clustered).then(|| {
-                let place = rng.random::<f64>();
-                (place * (1.0 + place) / 2.0 * CLUSTERS as f64) as usize
+                let uniform = rng.random::<f64>();
+                (uniform * (1.0 + uniform) / 2.0 * CLUSTERS as f64) as usize
             });
             let name = name(rng);
             let arm = match case.ramp {
                 Some(shares) => usize::from(rng.random_bool(shares[unit % DAYS as usize / 5])),
                 None => drawing(cluster.map_or(&name, |at| &rows.clusters[at].0)),
             };
-            rows.people.push(Person {
+            rows.population.push(SimulatedUnit {
                 arm,
                 time: unit as i64 % DAYS * DAY + rng.random_range(1..DAY),
                 name,
@@ -230,12 +230,12 @@ impl Rows {
     }
 
     fn behave(&mut self, unit: usize, world: World, lift: f64, rng: &mut ChaCha8Rng) {
-        let person = &self.people[unit];
-        let day = person.time / DAY;
+        let subject = &self.population[unit];
+        let day = subject.time / DAY;
         let mut add = |since: i64, value: f64| {
             self.events.push((
                 unit,
-                person.time + since,
+                subject.time + since,
                 if since < 0 { value } else { value * lift },
             ))
         };
@@ -254,7 +254,7 @@ impl Rows {
             World::HeavyTailed if rng.random_bool(0.5) => {
                 add(1, libm::pow(1.0 - rng.random::<f64>(), -1.0 / 1.5))
             }
-            World::Harmed if rng.random_bool([0.3, 0.285][person.arm]) => add(1, 1.0),
+            World::Harmed if rng.random_bool([0.3, 0.285][subject.arm]) => add(1, 1.0),
             World::Skewed if rng.random_bool(0.4) => add(1, 20.0 * log_normal(rng, 1.0)),
             World::FewOrders if rng.random_bool(0.05) => add(1, 30.0 * log_normal(rng, 0.6)),
             World::Habits => {
@@ -270,7 +270,7 @@ impl Rows {
                 }
             }
             World::Clustered => {
-                let level = person.cluster.map_or(1.0, |at| self.clusters[at].1);
+                let level = subject.cluster.map_or(1.0, |at| self.clusters[at].1);
                 add(1, 2.0 * level * rng.random::<f64>());
             }
             _ => {}
@@ -281,16 +281,18 @@ impl Rows {
         let row = |unit: usize, time, name, value| Row {
             line: 1,
             time,
-            unit: &self.people[unit].name,
+            unit: &self.population[unit].name,
             name,
             value,
             id: None,
             experiment: None,
-            cluster: self.people[unit].cluster.map(|at| &*self.clusters[at].0),
+            cluster: self.population[unit]
+                .cluster
+                .map(|at| &*self.clusters[at].0),
         };
         let mut exposed = Exposed::new(design.clone(), Horizon::Running(day * DAY));
-        for (unit, person) in self.people.iter().enumerate() {
-            let exposure = row(unit, person.time, &*design.arms[person.arm].name, None);
+        for (unit, subject) in self.population.iter().enumerate() {
+            let exposure = row(unit, subject.time, &*design.arms[subject.arm].name, None);
             exposed.take(&exposure).expect("the variant is the plan's");
         }
         let mut join = exposed.join();
@@ -305,8 +307,8 @@ impl Rows {
     /// Returns whether the sample ratio of two equal variants is skewed enough on a day to require that day's report.
     fn is_split_odd(&self, day: i64) -> bool {
         let mut counts = [0; 2];
-        for person in &self.people {
-            counts[person.arm] += u64::from(person.time < day * DAY);
+        for subject in &self.population {
+            counts[subject.arm] += u64::from(subject.time < day * DAY);
         }
         sample_ratio_p(&counts, &[1.0; 2]).is_some_and(|p| p < 0.01)
     }
@@ -345,13 +347,13 @@ impl Case {
     }
 
     fn alarms(&self, report: &Report) -> bool {
-        let mut all = report.metrics.iter().flat_map(|one| &one.comparisons);
+        let mut all = report.metrics.iter().flat_map(|result| &result.comparisons);
         match self.alarm {
             Alarm::Split => !report.split.is_healthy,
-            Alarm::Mixture => all.any(|one| one.mixture_p.is_some_and(|p| p < report.alpha)),
-            Alarm::Status => all.any(|one| {
+            Alarm::Mixture => all.any(|result| result.mixture_p.is_some_and(|p| p < report.alpha)),
+            Alarm::Status => all.any(|result| {
                 !matches!(
-                    one.status,
+                    result.status,
                     Status::TooEarly | Status::Unclear | Status::Holds
                 )
             }),
@@ -383,7 +385,10 @@ fn is_apart(design: &Design, last: &Report, day: i64) -> bool {
     metrics.any(|(metric, result)| {
         let part = 0.999 - metric.margin.unwrap_or_default().0;
         let is_far = |look: &Point| look.effect.abs() > part * (look.ci[1] - look.effect);
-        let mut looks = result.comparisons.iter().flat_map(|one| &one.looks);
+        let mut looks = result
+            .comparisons
+            .iter()
+            .flat_map(|comparison| &comparison.looks);
         looks.any(|look| is_far(look) && look.time == time)
     })
 }
@@ -403,7 +408,9 @@ mod tests {
             for _ in 0..25 {
                 let mut rows = Rows::draw(&design, case, 1.0, &mut rng);
                 if case.alarm == Alarm::Split {
-                    rows.people[..80].iter_mut().for_each(|one| one.arm = 0);
+                    rows.population[..80]
+                        .iter_mut()
+                        .for_each(|subject| subject.arm = 0);
                 }
                 let daily: Vec<Report> = LOOKS.map(|day| rows.report(&design, day)).collect();
                 let expected = daily.iter().any(|report| case.alarms(report));

@@ -78,11 +78,11 @@ pub(crate) fn contrasts(design: &Design, role: Role) -> Vec<Contrast> {
             is_interaction: parts.len() > 1,
         }
     };
-    let pairs = levels.iter().flat_map(|one| {
+    let pairs = levels.iter().flat_map(|level| {
         levels
             .iter()
-            .filter(|other| other.0 > one.0)
-            .map(|other| contrast(&[*one, *other]))
+            .filter(|other| other.0 > level.0)
+            .map(|other| contrast(&[*level, *other]))
     });
     levels
         .iter()
@@ -147,11 +147,11 @@ impl Contrast {
                     level: 0.0,
                     variance: 0.0,
                 },
-                |sum, (weight, one)| Estimate {
-                    count: sum.count + one.count,
-                    value: sum.value + weight * one.value,
-                    level: sum.level + weight * one.level,
-                    variance: sum.variance + weight * weight * one.variance,
+                |sum, (weight, estimate)| Estimate {
+                    count: sum.count + estimate.count,
+                    value: sum.value + weight * estimate.value,
+                    level: sum.level + weight * estimate.level,
+                    variance: sum.variance + weight * weight * estimate.variance,
                 },
             )
         }))
@@ -198,7 +198,7 @@ impl Contrast {
 }
 
 /// Parameters shared by the comparisons of a metric.
-struct Judge<'a> {
+struct Analyzer<'a> {
     design: &'a Design,
     metric: &'a Metric,
     method: Method,
@@ -209,7 +209,7 @@ struct Judge<'a> {
     divided: f64,
 }
 
-impl Judge<'_> {
+impl Analyzer<'_> {
     fn tuning(&self) -> f64 {
         self.planned.map_or(TUNING, |units| units as f64)
     }
@@ -420,19 +420,19 @@ impl End {
 /// Compares the arms of a series. `tests` is the number of comparisons that share the significance level.
 fn metric_result(
     join: &Join,
-    place: usize,
+    index: usize,
     series: &Series,
     end: End,
     (method, planned, tests): (Method, Option<u64>, usize),
 ) -> MetricResult {
     let (design, is_final) = (&*join.design, end.is_final);
-    let metric = &design.plan.metrics[place];
+    let metric = &design.plan.metrics[index];
     let looks = &series.looks[..series.looks.partition_point(|look| look.time <= end.time)];
-    let judge = Judge {
+    let analyzer = Analyzer {
         design,
         metric,
         method,
-        looks: if join.obstacle(place).is_some() {
+        looks: if join.obstacle(index).is_some() {
             &[]
         } else {
             looks
@@ -461,18 +461,18 @@ fn metric_result(
         kind: metric.kind,
         role: metric.role,
         better: metric.better.unwrap_or_default(),
-        about: text::about(join, place),
+        about: text::about(join, index),
         is_final,
         variants: design.variants().enumerate().map(variant).collect(),
         theta: last.and_then(|look| look.theta),
         variance_reduction: last.and_then(reduction),
         comparisons: contrasts(design, metric.role)
             .iter()
-            .map(|contrast| judge.compare(contrast))
+            .map(|contrast| analyzer.compare(contrast))
             .collect(),
         sql: sql::of_metric(
             join,
-            place,
+            index,
             last.map_or(series.schedule.last, |look| look.time),
         ),
     }
@@ -488,23 +488,23 @@ fn correct(
     let (plan, contrasts) = (&design.plan, contrasts(design, role));
     let metrics = results
         .iter_mut()
-        .map(|(place, result)| (&plan.metrics[*place], result))
+        .map(|(index, result)| (&plan.metrics[*index], result))
         .filter(|(metric, _)| metric.role == role);
     let mut all: Vec<_> = metrics
         .flat_map(|(metric, result)| {
             contrasts
                 .iter()
                 .zip(&mut result.comparisons)
-                .map(move |(contrast, one)| (metric, contrast, one))
+                .map(move |(contrast, comparison)| (metric, contrast, comparison))
         })
         .collect();
     let fixed: Vec<f64> = all
         .iter()
-        .map(|(_, _, one)| one.absolute.map_or(1.0, |test| test.p_value))
+        .map(|(_, _, comparison)| comparison.absolute.map_or(1.0, |test| test.p_value))
         .collect();
     let own: Vec<f64> = all
         .iter()
-        .map(|(_, _, one)| one.adjusted_p.unwrap_or(1.0))
+        .map(|(_, _, comparison)| comparison.adjusted_p.unwrap_or(1.0))
         .collect();
     let own = match correction {
         Correction::Holm => holm(&own),
@@ -512,12 +512,12 @@ fn correct(
         Correction::None => own,
     };
     let (by_holm, by_rate) = (holm(&fixed), benjamini_hochberg(&fixed));
-    for (at, (metric, contrast, one)) in all.iter_mut().enumerate() {
-        one.holm_p = one.absolute.map(|_| by_holm[at]);
-        one.benjamini_hochberg_p = one.absolute.map(|_| by_rate[at]);
-        one.adjusted_p = one.adjusted_p.map(|_| own[at]);
-        if let Some(test) = one.absolute.filter(|_| own[at] < plan.alpha.0) {
-            one.status = moved(metric, contrast, test.effect);
+    for (at, (metric, contrast, comparison)) in all.iter_mut().enumerate() {
+        comparison.holm_p = comparison.absolute.map(|_| by_holm[at]);
+        comparison.benjamini_hochberg_p = comparison.absolute.map(|_| by_rate[at]);
+        comparison.adjusted_p = comparison.adjusted_p.map(|_| own[at]);
+        if let Some(test) = comparison.absolute.filter(|_| own[at] < plan.alpha.0) {
+            comparison.status = moved(metric, contrast, test.effect);
         }
     }
 }
@@ -529,18 +529,24 @@ pub(crate) fn results(
     segments: &[Segment],
 ) -> [Vec<MetricResult>; 2] {
     let (design, plan) = (&join.design, &join.design.plan);
-    let (mut whole, mut parts) = (Vec::new(), Vec::new());
-    for (place, metric) in plan.metrics.iter().enumerate() {
-        let series = Series::of(join, place, None);
+    let (mut overall, mut parts) = (Vec::new(), Vec::new());
+    for (metric_index, metric) in plan.metrics.iter().enumerate() {
+        let series = Series::of(join, metric_index, None);
         let (end, method) = (End::of(join, metric, &series, sizing), metric.method(plan));
         let tests = if plan.correction == Correction::None {
             1
         } else {
             family(design, metric.role)
         };
-        whole.push((
-            place,
-            metric_result(join, place, &series, end, (method, sizing.units, tests)),
+        overall.push((
+            metric_index,
+            metric_result(
+                join,
+                metric_index,
+                &series,
+                end,
+                (method, sizing.units, tests),
+            ),
         ));
 
         // A segment has no planned size, which group-sequential boundaries would need.
@@ -552,14 +558,14 @@ pub(crate) fn results(
         for segment in segments.iter().filter(|_| metric.role == Role::Primary) {
             let result = metric_result(
                 join,
-                place,
-                &Series::of(join, place, Some(segment)),
+                metric_index,
+                &Series::of(join, metric_index, Some(segment)),
                 end,
                 (method, None, 1),
             );
             let name = format!("{} [{}]", result.name, segment.name);
             parts.push((
-                place,
+                metric_index,
                 MetricResult {
                     name,
                     role: Role::Secondary,
@@ -571,17 +577,17 @@ pub(crate) fn results(
     }
 
     for role in [Role::Primary, Role::Secondary, Role::Guardrail] {
-        correct(design, role, plan.correction, &mut whole);
+        correct(design, role, plan.correction, &mut overall);
     }
     correct(design, Role::Primary, Correction::Holm, &mut parts);
-    [whole, parts].map(|results| {
-        let described = results.into_iter().map(|(place, mut result)| {
+    [overall, parts].map(|results| {
+        let described = results.into_iter().map(|(metric_index, mut result)| {
             for index in 0..result.comparisons.len() {
-                result.comparisons[index].words = match join.obstacle(place) {
+                result.comparisons[index].words = match join.obstacle(metric_index) {
                     Some(reason) => format!("No result: {reason}"),
                     None => text::reading(
                         join,
-                        &plan.metrics[place],
+                        &plan.metrics[metric_index],
                         &result,
                         &result.comparisons[index],
                     ),

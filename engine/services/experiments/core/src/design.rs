@@ -65,8 +65,10 @@ pub(crate) enum Fold {
     Values,
 }
 
-pub(crate) fn require(holds: bool, field: &str, why: &str) -> Result<(), String> {
-    holds.then_some(()).ok_or_else(|| format!("{field}: {why}"))
+pub(crate) fn require(holds: bool, field: &str, reason: &str) -> Result<(), String> {
+    holds
+        .then_some(())
+        .ok_or_else(|| format!("{field}: {reason}"))
 }
 
 fn check_id(id: &str, field: &str) -> Result<(), String> {
@@ -119,9 +121,9 @@ fn factors(plan: &Plan) -> Result<Vec<Factor>, String> {
             )
         }
         false => {
-            let is_alone = plan.variants.is_empty() && plan.flag.is_none();
+            let is_standalone = plan.variants.is_empty() && plan.flag.is_none();
             require(
-                is_alone,
+                is_standalone,
                 "factors",
                 "set `variants` and `flag` on each factor, not on the plan",
             )?;
@@ -193,20 +195,20 @@ fn arms(factors: &[Factor]) -> Vec<Arm> {
 }
 
 fn check_metric(plan: &Plan, metric: &Metric) -> Result<(), String> {
-    let check = |holds, why| require(holds, &format!("metric `{}`", metric.name), why);
+    let check = |holds, reason| require(holds, &format!("metric `{}`", metric.name), reason);
     let (kind, window) = (metric.kind, metric.window.unwrap_or(plan.window));
-    let given = [
+    let present = [
         metric.numerator.is_some(),
         metric.denominator.is_some(),
         metric.event.is_none(),
     ];
     match kind {
         Kind::Ratio => check(
-            given == [true; 3],
+            present == [true; 3],
             "a ratio requires `numerator` and `denominator`, and must not have `event`",
         )?,
         _ => check(
-            given == [false; 3],
+            present == [false; 3],
             "`event` is required; `numerator` and `denominator` apply only to ratios",
         )?,
     }
@@ -305,14 +307,16 @@ fn check_settings(plan: &Plan) -> Result<(), String> {
     )?;
     require(!plan.metrics.is_empty(), "metrics", "specify at least one")?;
     check_names(plan.metrics.iter().map(|metric| &metric.name), "metrics")?;
-    plan.files.check().map_err(|why| format!("files: {why}"))?;
+    plan.files
+        .check()
+        .map_err(|reason| format!("files: {reason}"))?;
     plan.metrics
         .iter()
         .try_for_each(|metric| check_metric(plan, metric))
 }
 
 /// Returns the index of an item in a list, appending the item if it is absent.
-pub(crate) fn place<T: PartialEq>(list: &mut Vec<T>, item: T) -> usize {
+pub(crate) fn intern<T: PartialEq>(list: &mut Vec<T>, item: T) -> usize {
     list.iter()
         .position(|known| *known == item)
         .unwrap_or_else(|| {
@@ -360,7 +364,9 @@ impl Design {
             .as_ref()
             .map(|text| holdfast_events::parse_time(text, &plan.files));
         let mut design = Design {
-            start: start.transpose().map_err(|why| format!("start: {why}"))?,
+            start: start
+                .transpose()
+                .map_err(|reason| format!("start: {reason}"))?,
             mutant: None,
             arms: arms(&factors),
             factors,
@@ -404,8 +410,8 @@ impl Design {
     fn measure(&mut self, metric: &Metric) -> (usize, Option<usize>) {
         let during = (metric.after.unwrap_or_default().0, self.window(metric));
         let mut add = |event: &String, (from, to), fold| {
-            let event = place(&mut self.events, event.clone());
-            place(
+            let event = intern(&mut self.events, event.clone());
+            intern(
                 &mut self.measures,
                 Measure {
                     event,

@@ -95,7 +95,7 @@ impl Phase {
     pub fn start(&self, plan: &Plan, origin: i64) -> Result<i64, String> {
         match (self.after, &self.at) {
             (Some(after), None) => Ok(origin + after.0),
-            (None, Some(time)) => holdfast_events::parse_time(time, &plan.files).map_err(|why| format!("ramp: {why}")),
+            (None, Some(time)) => holdfast_events::parse_time(time, &plan.files).map_err(|reason| format!("ramp: {reason}")),
             _ => Err(r#"ramp: a phase needs either `after` or `at`, as in {"after": "2d", "traffic": "50%"}"#.to_owned()),
         }
     }
@@ -138,7 +138,7 @@ impl Extension {
             } => {
                 check_names(event, &field)?;
                 let filter =
-                    Filter::new(condition).map_err(|why| format!("{field}.where: {why}"))?;
+                    Filter::new(condition).map_err(|reason| format!("{field}.where: {reason}"))?;
                 Ok(Source {
                     name: event.as_deref().unwrap_or(name).to_owned(),
                     filter: Some(Arc::new(filter)),
@@ -195,7 +195,7 @@ impl Extension {
     }
 
     fn check_ramp(&self, design: &Design) -> Result<(), String> {
-        let check = |holds, why: &str| require(holds, "ramp", why);
+        let check = |holds, reason: &str| require(holds, "ramp", reason);
         check(
             self.ramp.len() <= MAX_PHASES,
             &format!("at most {MAX_PHASES} phases are allowed"),

@@ -25,7 +25,7 @@ const SCALE: f64 = 1e9;
 /// The number of events whose units are looked up together, so that cache misses overlap.
 const BATCH: usize = 512;
 /// The memory limit for events with IDs. Events beyond it require further passes.
-const HELD_BYTES: usize = 256 << 20;
+const MAX_BUFFERED_BYTES: usize = 256 << 20;
 
 /// The time up to which the rows are complete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -114,7 +114,7 @@ pub struct Exposed {
     horizon: Horizon,
     units: Vec<Unit>,
     /// The length at which exposures are next deduplicated.
-    tidy_at: usize,
+    compact_at: usize,
     /// The index of each cluster, keyed by hash, and the arm of each cluster.
     clusters: BTreeMap<u128, u32>,
     cluster_arms: Vec<u16>,
@@ -130,7 +130,7 @@ impl Exposed {
         Exposed {
             horizon,
             units: Vec::new(),
-            tidy_at: 1 << 20,
+            compact_at: 1 << 20,
             clusters: BTreeMap::new(),
             cluster_arms: Vec::new(),
             drawing: design.has_flags().then(|| Box::new(design.drawing()) as _),
@@ -200,29 +200,29 @@ impl Exposed {
             cluster,
             time: row.time,
         });
-        if self.units.len() >= self.tidy_at {
-            self.tidy();
-            self.tidy_at = self.tidy_at.max(self.units.len() * 2);
+        if self.units.len() >= self.compact_at {
+            self.compact();
+            self.compact_at = self.compact_at.max(self.units.len() * 2);
         }
         Ok(())
     }
 
     fn cluster(&mut self, name: &str, arm: u16) -> u32 {
         let next = self.cluster_arms.len() as u32;
-        let place = *self
+        let index = *self
             .clusters
             .entry(xxh3_128(name.as_bytes()))
             .or_insert(next);
-        match self.cluster_arms.get_mut(place as usize) {
+        match self.cluster_arms.get_mut(index as usize) {
             Some(known) if *known != arm => *known = MIXED,
             Some(_) => {}
             None => self.cluster_arms.push(arm),
         }
-        place
+        index
     }
 
     /// Sorts the units, and keeps one exposure of each.
-    fn tidy(&mut self) {
+    fn compact(&mut self) {
         let (design, profiles) = (&self.design, &self.profiles);
         self.units
             .sort_unstable_by_key(|unit| (unit.key, unit.check));
@@ -264,7 +264,7 @@ impl Exposed {
                 ((unit.key, unit.check), has_joined_ids) = (*user, true);
             }
         }
-        self.tidy();
+        self.compact();
         let (design, mut units, mut tally) = (self.design, self.units, self.tally);
         let first = units.iter().map(|unit| unit.time).min().unwrap_or(0);
         let origin = design
@@ -278,7 +278,7 @@ impl Exposed {
         self.clusters
             .values()
             .zip(0..)
-            .for_each(|(place, rank)| ranks[*place as usize] = rank);
+            .for_each(|(index, rank)| ranks[*index as usize] = rank);
         units.retain_mut(|unit| {
             let is_mixed =
                 unit.arm == MIXED || self.cluster_arms.get(unit.cluster as usize) == Some(&MIXED);
@@ -321,8 +321,8 @@ impl Exposed {
             pass: 0..units.len() as u32,
             is_first_pass: true,
             waiting: Vec::new(),
-            held: Vec::new(),
-            most_held: HELD_BYTES / size_of::<Held>(),
+            buffered: Vec::new(),
+            max_buffered: MAX_BUFFERED_BYTES / size_of::<BufferedEvent>(),
             design,
             units,
             shift,
@@ -358,7 +358,7 @@ fn sum_in(words: &[u32]) -> i128 {
 
 /// A buffered event. A missing value is NaN, and a missing ID is 0.
 #[derive(Clone, Copy, Debug)]
-struct Held {
+struct BufferedEvent {
     unit: u32,
     event: u16,
     /// The position of its currency in [`Join::currencies`] plus one, or 0.
@@ -399,10 +399,10 @@ pub struct Join {
     cells: Vec<u32>,
     offsets: Vec<usize>,
     width: usize,
-    waiting: Vec<((u64, u16), Held)>,
+    waiting: Vec<((u64, u16), BufferedEvent)>,
     /// The buffered events that have an ID and belong to the units of this pass.
-    held: Vec<Held>,
-    most_held: usize,
+    buffered: Vec<BufferedEvent>,
+    max_buffered: usize,
     pass: std::ops::Range<u32>,
     is_first_pass: bool,
 }
@@ -410,7 +410,7 @@ pub struct Join {
 impl Join {
     /// Sets the memory limit for events with IDs.
     pub fn hold_at_most(&mut self, bytes: usize) {
-        self.most_held = (bytes / size_of::<Held>()).max(4);
+        self.max_buffered = (bytes / size_of::<BufferedEvent>()).max(4);
     }
 
     /// Adds an event.
@@ -477,11 +477,11 @@ impl Join {
         let code = attributes
             .currency()
             .map(|code| std::array::from_fn(|letter| code.as_bytes()[letter].to_ascii_uppercase()));
-        let held = Held {
+        let buffered = BufferedEvent {
             unit: 0,
             event: event as u16,
             currency: code.map_or(0, |code| {
-                crate::design::place(&mut self.currencies, code) as u16 + 1
+                crate::design::intern(&mut self.currencies, code) as u16 + 1
             }),
             id: id.map_or(0, |id| xxh3_64(id.as_bytes()).max(1)),
             time: row.time,
@@ -494,131 +494,136 @@ impl Join {
         let own = key(row.unit);
         let user = self.users.get(&own);
         self.has_joined_ids |= user.is_some();
-        self.waiting.push((*user.unwrap_or(&own), held));
+        self.waiting.push((*user.unwrap_or(&own), buffered));
         if self.waiting.len() == BATCH {
-            self.place_waiting();
+            self.resolve_waiting();
         }
     }
 
     /// Counts what [`Quality`] needs of an event that is `since` after its unit's exposure.
-    fn inspect(&mut self, held: &Held, since: i64) {
+    fn inspect(&mut self, buffered: &BufferedEvent, since: i64) {
         let is_amount =
-            |measure: &Measure| measure.fold != Fold::Count && self.counts(measure, held);
-        let has_amount =
-            held.currency > 0 && !held.value.is_nan() && self.design.measures.iter().any(is_amount);
-        if let Some(timestamps) = self.timestamps.get_mut(&usize::from(held.event)) {
-            timestamps.add(held.time);
+            |measure: &Measure| measure.fold != Fold::Count && self.counts(measure, buffered);
+        let has_amount = buffered.currency > 0
+            && !buffered.value.is_nan()
+            && self.design.measures.iter().any(is_amount);
+        if let Some(timestamps) = self.timestamps.get_mut(&usize::from(buffered.event)) {
+            timestamps.add(buffered.time);
         }
-        let quality = &mut self.tally.quality[usize::from(held.event)];
+        let quality = &mut self.tally.quality[usize::from(buffered.event)];
         if has_amount {
             quality
                 .currencies
-                .insert(self.currencies[usize::from(held.currency) - 1]);
+                .insert(self.currencies[usize::from(buffered.currency) - 1]);
         }
-        quality.zeros += u64::from(held.value == 0.0);
-        if self.midnights.contains(&held.time.rem_euclid(DAY)) {
+        quality.zeros += u64::from(buffered.value == 0.0);
+        if self.midnights.contains(&buffered.time.rem_euclid(DAY)) {
             quality.midnights += 1;
             quality.midnights_before += u64::from((1 - DAY..0).contains(&since));
         }
     }
 
-    fn place_waiting(&mut self) {
+    fn resolve_waiting(&mut self) {
         let mut waiting = std::mem::take(&mut self.waiting);
-        for ((key, _), held) in &mut waiting {
-            held.unit = self.directory[(*key >> self.shift) as usize];
+        for ((key, _), buffered) in &mut waiting {
+            buffered.unit = self.directory[(*key >> self.shift) as usize];
         }
         // A branch-free step that loads the units into the CPU cache in parallel.
-        for ((key, _), held) in &mut waiting {
-            held.unit += u32::from(
+        for ((key, _), buffered) in &mut waiting {
+            buffered.unit += u32::from(
                 self.units
-                    .get(held.unit as usize)
+                    .get(buffered.unit as usize)
                     .is_some_and(|unit| unit.key < *key),
             );
         }
-        waiting.retain_mut(|(wanted, held)| {
-            let mut units = self.units[held.unit as usize..]
+        waiting.retain_mut(|(target, buffered)| {
+            let mut units = self.units[buffered.unit as usize..]
                 .iter()
                 .map(|unit| (unit.key, unit.check))
-                .zip(held.unit..);
+                .zip(buffered.unit..);
             let found = units
-                .find(|(key, _)| key >= wanted)
-                .filter(|(key, _)| key == wanted);
-            found.inspect(|(_, place)| held.unit = *place).is_some()
+                .find(|(key, _)| key >= target)
+                .filter(|(key, _)| key == target);
+            found.inspect(|(_, index)| buffered.unit = *index).is_some()
         });
-        for (_, held) in waiting.drain(..) {
-            self.tally.events[usize::from(held.event)][1] += u64::from(self.is_first_pass);
-            let since = held
+        for (_, buffered) in waiting.drain(..) {
+            self.tally.events[usize::from(buffered.event)][1] += u64::from(self.is_first_pass);
+            let since = buffered
                 .time
-                .saturating_sub(self.units[held.unit as usize].time);
+                .saturating_sub(self.units[buffered.unit as usize].time);
             if self.is_first_pass && (-DAY..DAY).contains(&since) {
-                self.tally.around[usize::from(held.event)][usize::from(since >= 0)] += 1;
+                self.tally.around[usize::from(buffered.event)][usize::from(since >= 0)] += 1;
             }
             if self.is_first_pass {
-                self.inspect(&held, since);
+                self.inspect(&buffered, since);
             }
-            match held.id {
-                0 => self.add(held),
-                _ => self.hold(held),
+            match buffered.id {
+                0 => self.add(buffered),
+                _ => self.hold(buffered),
             }
         }
         self.waiting = waiting;
     }
 
-    fn counts(&self, measure: &Measure, held: &Held) -> bool {
-        let since = held
+    fn counts(&self, measure: &Measure, buffered: &BufferedEvent) -> bool {
+        let since = buffered
             .time
-            .saturating_sub(self.units[held.unit as usize].time);
+            .saturating_sub(self.units[buffered.unit as usize].time);
         let to = measure.to + i64::from(planted!(self.design.mutant, WindowEndIncluded));
-        let is_known = self.horizon.time().is_none_or(|end| held.time < end);
-        measure.event == usize::from(held.event) && (measure.from..to).contains(&since) && is_known
+        let is_known = self.horizon.time().is_none_or(|end| buffered.time < end);
+        measure.event == usize::from(buffered.event)
+            && (measure.from..to).contains(&since)
+            && is_known
     }
 
-    fn hold(&mut self, held: Held) {
-        if !self.pass.contains(&held.unit)
+    fn hold(&mut self, buffered: BufferedEvent) {
+        if !self.pass.contains(&buffered.unit)
             || !self
                 .design
                 .measures
                 .iter()
-                .any(|measure| self.counts(measure, &held))
+                .any(|measure| self.counts(measure, &buffered))
         {
             return;
         }
-        self.held.push(held);
-        if self.held.len() >= self.most_held {
+        self.buffered.push(buffered);
+        if self.buffered.len() >= self.max_buffered {
             // Defer the last quarter of the units to the next pass. All events of one unit must fit.
-            let cut = self.held.len() / 4 * 3;
+            let cut = self.buffered.len() / 4 * 3;
             let end = self
-                .held
-                .select_nth_unstable_by_key(cut, |held| held.unit)
+                .buffered
+                .select_nth_unstable_by_key(cut, |buffered| buffered.unit)
                 .1
                 .unit;
             self.pass.end = end.max(self.pass.start + 1);
-            self.held.retain(|held| held.unit < self.pass.end);
-            self.most_held = self.most_held.max(self.held.len() / 3 * 4);
+            self.buffered
+                .retain(|buffered| buffered.unit < self.pass.end);
+            self.max_buffered = self.max_buffered.max(self.buffered.len() / 3 * 4);
         }
     }
 
-    fn add(&mut self, held: Held) {
+    fn add(&mut self, buffered: BufferedEvent) {
         let mut lacks_value = false;
         for (at, measure) in self.design.measures.iter().enumerate() {
-            if !self.counts(measure, &held) {
+            if !self.counts(measure, &buffered) {
                 continue;
             }
-            let words = &mut self.cells[held.unit as usize * self.width + self.offsets[at]..];
+            let words = &mut self.cells[buffered.unit as usize * self.width + self.offsets[at]..];
             match measure.fold {
                 Fold::Count => words[0] = words[0].saturating_add(1),
-                _ if held.value.is_nan() => lacks_value = true,
+                _ if buffered.value.is_nan() => lacks_value = true,
                 Fold::Sum => {
-                    let whole = held.value as i64;
-                    let parts =
-                        ((held.value - whole as f64) * SCALE + 0.5_f64.copysign(held.value)) as i64;
-                    let sum = sum_in(words) + i128::from(whole) * SCALE as i128 + i128::from(parts);
+                    let integer = buffered.value as i64;
+                    let parts = ((buffered.value - integer as f64) * SCALE
+                        + 0.5_f64.copysign(buffered.value)) as i64;
+                    let sum =
+                        sum_in(words) + i128::from(integer) * SCALE as i128 + i128::from(parts);
                     (0..4).for_each(|word| words[word] = (sum >> (32 * word)) as u32);
                 }
-                Fold::Values => self.values[at].push((held.value, held.unit)),
+                Fold::Values => self.values[at].push((buffered.value, buffered.unit)),
             }
         }
-        self.tally.events[usize::from(held.event)][2] += u64::from(lacks_value);
+        self.tally.events[usize::from(buffered.event)][2] += u64::from(lacks_value);
     }
 
     /// Returns the design, whose pre-exposure periods may have been moved by the end of a pass.
@@ -652,28 +657,28 @@ impl Join {
         self.tally = std::mem::take(&mut self.tally).without_events(&self.design);
         self.cells.fill(0);
         self.values.iter_mut().for_each(Vec::clear);
-        self.held.clear();
+        self.buffered.clear();
         self.pass = 0..self.units.len() as u32;
         true
     }
 
     /// Ends a pass over all events. Returns whether another pass is needed.
     pub fn end_pass(&mut self) -> bool {
-        self.place_waiting();
+        self.resolve_waiting();
         if self.align_periods() {
             return true;
         }
 
-        let mut held = std::mem::take(&mut self.held);
-        held.sort_unstable_by_key(|held| (held.unit, held.event, held.id));
-        for copies in held.chunk_by(|a, b| (a.unit, a.event, a.id) == (b.unit, b.event, b.id)) {
+        let mut buffered = std::mem::take(&mut self.buffered);
+        buffered.sort_unstable_by_key(|buffered| (buffered.unit, buffered.event, buffered.id));
+        for copies in buffered.chunk_by(|a, b| (a.unit, a.event, a.id) == (b.unit, b.event, b.id)) {
             self.tally.repeated_events += copies.len() as u64 - 1;
-            let least = |one: Held, other: &Held| Held {
-                time: one.time.min(other.time),
-                value: one.value.min(other.value),
-                ..one
+            let earliest = |left: BufferedEvent, other: &BufferedEvent| BufferedEvent {
+                time: left.time.min(other.time),
+                value: left.value.min(other.value),
+                ..left
             };
-            self.add(copies.iter().fold(copies[0], least));
+            self.add(copies.iter().fold(copies[0], earliest));
         }
         (self.pass, self.is_first_pass) = (self.pass.end..self.units.len() as u32, false);
         if self.pass.is_empty() {
@@ -681,7 +686,7 @@ impl Join {
             self.values
                 .iter_mut()
                 .for_each(|values| values.sort_unstable_by(order));
-            self.caps = (0..self.caps.len()).map(|place| self.cap(place)).collect();
+            self.caps = (0..self.caps.len()).map(|index| self.cap(index)).collect();
         }
         !self.pass.is_empty()
     }
@@ -695,7 +700,7 @@ impl Join {
             .sum();
         size_of_val(&self.units[..])
             + 4 * (self.directory.len() + self.cells.len())
-            + size_of_val(&self.held[..])
+            + size_of_val(&self.buffered[..])
             + values
             + 64 * self.users.len()
             + self.profiles.bytes()

@@ -44,12 +44,12 @@ struct Plot {
 }
 
 /// Plots the effect and its confidence interval over time. Early intervals can be very wide, and are clipped.
-fn plot(metric: &MetricResult, one: &Comparison) -> Option<Plot> {
-    let [first, .., last] = &one.looks[..] else {
+fn plot(metric: &MetricResult, comparison: &Comparison) -> Option<Plot> {
+    let [first, .., last] = &comparison.looks[..] else {
         return None;
     };
     let reach = 1.5 * (last.ci[1] - last.ci[0]);
-    let ends = one
+    let ends = comparison
         .looks
         .iter()
         .flat_map(|look| look.ci)
@@ -67,14 +67,14 @@ fn plot(metric: &MetricResult, one: &Comparison) -> Option<Plot> {
         time(&first.time),
         (time(&last.time) - time(&first.time)).max(1.0),
     );
-    let xs: Vec<f64> = one
+    let xs: Vec<f64> = comparison
         .looks
         .iter()
         .map(|look| LEFT + (time(&look.time) - begin) / length * (WIDTH - LEFT - 6.0))
         .collect();
     let line = |value: fn(&Point) -> f64| -> Vec<String> {
         xs.iter()
-            .zip(&one.looks)
+            .zip(&comparison.looks)
             .map(|(x, look)| format!("{x:.1},{:.1}", y(value(look))))
             .collect()
     };
@@ -102,7 +102,7 @@ fn plot(metric: &MetricResult, one: &Comparison) -> Option<Plot> {
 }
 
 /// Returns the detailed statistics for analysts.
-fn figures(metric: &MetricResult, one: &Comparison) -> Vec<(&'static str, String)> {
+fn figures(metric: &MetricResult, comparison: &Comparison) -> Vec<(&'static str, String)> {
     let welch = |test: Test| format!("{}, p = {}", metric.interval(test.ci), number(test.p_value));
     let lift = |test: Test| {
         format!(
@@ -116,22 +116,22 @@ fn figures(metric: &MetricResult, one: &Comparison) -> Vec<(&'static str, String
     let rows = [
         (
             "Adjusted p (used for the decision)",
-            one.adjusted_p.map(number),
+            comparison.adjusted_p.map(number),
         ),
-        ("Welch, single look", one.absolute.map(welch)),
-        ("Relative, single look", one.relative.map(lift)),
-        ("Proportion test, p", one.proportion_p.map(number)),
-        ("Welch p, Holm-adjusted", one.holm_p.map(number)),
+        ("Welch, single look", comparison.absolute.map(welch)),
+        ("Relative, single look", comparison.relative.map(lift)),
+        ("Proportion test, p", comparison.proportion_p.map(number)),
+        ("Welch p, Holm-adjusted", comparison.holm_p.map(number)),
         (
             "After Benjamini-Hochberg",
-            one.benjamini_hochberg_p.map(number),
+            comparison.benjamini_hochberg_p.map(number),
         ),
-        ("Confidence sequence", one.sequential.map(welch)),
-        ("Mixture test, p", one.mixture_p.map(number)),
-        ("Group-sequential bound", one.bound.map(number)),
+        ("Confidence sequence", comparison.sequential.map(welch)),
+        ("Mixture test, p", comparison.mixture_p.map(number)),
+        ("Group-sequential bound", comparison.bound.map(number)),
         (
             "Bayes: probability of being better",
-            one.bayes.map(|view| {
+            comparison.bayes.map(|view| {
                 percent(
                     (1e3 * if is_up {
                         view.chance_higher
@@ -146,7 +146,7 @@ fn figures(metric: &MetricResult, one: &Comparison) -> Vec<(&'static str, String
         ),
         (
             "Bayes: expected loss",
-            one.bayes.map(|view| {
+            comparison.bayes.map(|view| {
                 percent(
                     (1e4 * if is_up {
                         view.loss_if_lower
@@ -179,17 +179,18 @@ fn role(metric: &MetricResult) -> &'static str {
 fn values(metric: &MetricResult) -> Table {
     let variants = metric.variants.iter();
     if metric.is_waiting() {
-        let rows = variants.map(|one| vec![one.variant.clone(), metric.value(one.so_far)]);
+        let rows =
+            variants.map(|variant| vec![variant.variant.clone(), metric.value(variant.so_far)]);
         return Table {
             header: &["Variant", "Interim, including open windows"],
             rows: rows.collect(),
         };
     }
-    let rows = variants.map(|one| {
+    let rows = variants.map(|variant| {
         vec![
-            one.variant.clone(),
-            metric.value(one.value),
-            count(one.units),
+            variant.variant.clone(),
+            metric.value(variant.value),
+            count(variant.units),
         ]
     });
     Table {
@@ -209,12 +210,12 @@ fn tone(comparison: &Comparison) -> &'static str {
 impl Page<'_> {
     fn shares(&self) -> Table {
         let variants = self.report.split.variants.iter();
-        let rows = variants.map(|one| {
+        let rows = variants.map(|variant| {
             vec![
-                one.variant.clone(),
-                count(one.units),
-                percent(one.share),
-                percent(one.planned),
+                variant.variant.clone(),
+                count(variant.units),
+                percent(variant.share),
+                percent(variant.planned),
             ]
         });
         Table {

@@ -339,8 +339,12 @@ impl TryFrom<Value> for Term {
     fn try_from(value: Value) -> Result<Term, Self::Error> {
         let only = value.as_object().filter(|members| members.len() == 1);
         match only.and_then(|members| members.iter().next()) {
-            Some((how, Value::String(event))) if how == "sum" => Ok(Term::Sum(event.clone())),
-            Some((how, Value::String(event))) if how == "count" => Ok(Term::Count(event.clone())),
+            Some((operator, Value::String(event))) if operator == "sum" => {
+                Ok(Term::Sum(event.clone()))
+            }
+            Some((operator, Value::String(event))) if operator == "count" => {
+                Ok(Term::Count(event.clone()))
+            }
             _ => Err(r#"write {"sum": "EVENT"} for the sum of its values, or {"count": "EVENT"}"#),
         }
     }

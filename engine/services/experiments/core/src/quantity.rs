@@ -21,7 +21,7 @@ pub struct Span(pub i64);
 
 impl Span {
     /// Returns the count and the names of the longest unit that divides the duration. Weeks are expressed as days.
-    fn whole(self) -> (i64, [&'static str; 3]) {
+    fn in_longest_unit(self) -> (i64, [&'static str; 3]) {
         let fits = UNITS.into_iter().find(|(size, _)| self.0 % size == 0);
         let (size, words) = fits.unwrap_or(UNITS[3]);
         (self.0 / size, words)
@@ -45,7 +45,7 @@ impl FromStr for Span {
 
 impl fmt::Display for Span {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (number, words) = self.whole();
+        let (number, words) = self.in_longest_unit();
         write!(f, "{number} {}", words[if number == 1 { 1 } else { 2 }])
     }
 }
@@ -53,7 +53,7 @@ impl fmt::Display for Span {
 // Plans enter the log in this form, so it must stay one number and one unit: replicas of earlier versions reject `1h30m`.
 impl Serialize for Span {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        let (number, words) = self.whole();
+        let (number, words) = self.in_longest_unit();
         to.collect_str(&format_args!("{number}{}", words[0]))
     }
 }

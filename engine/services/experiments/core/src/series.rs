@@ -149,24 +149,24 @@ struct Reading<'a> {
 }
 
 impl Series {
-    pub fn of(join: &Join, place: usize, segment: Option<&Segment>) -> Series {
-        let metric = &join.design.plan.metrics[place];
+    pub fn of(join: &Join, index: usize, segment: Option<&Segment>) -> Series {
+        let metric = &join.design.plan.metrics[index];
         let window = join.design.window(metric);
         let schedule = Schedule::of(join, window);
         let reading = Reading {
             join,
             metric,
-            inputs: join.design.inputs[place],
+            inputs: join.design.inputs[index],
             segment,
-            omission: join.design.omissions.get(place).copied(),
-            cap: join.caps[place],
+            omission: join.design.omissions.get(index).copied(),
+            cap: join.caps[index],
             window,
             schedule,
             open: schedule.looks(),
         };
         let mut looks = match metric.quantile {
             _ if let Some(aggregates) = &join.aggregates => {
-                vec![reading.of_aggregates(&aggregates.0[place]); 2]
+                vec![reading.of_aggregates(&aggregates.0[index]); 2]
             }
             Some(share) => reading.of_quantile(share.0),
             None if join.design.plan.cluster.is_some() => reading.of_clusters(),
@@ -185,9 +185,9 @@ impl Series {
 impl Join {
     /// Returns the cap of a metric. A percentile is taken over the values above 0 in all variants together, among the
     /// units whose window has closed. With the zeros, the cap of a rare purchase would be 0.
-    pub(crate) fn cap(&self, place: usize) -> Option<f64> {
-        let metric = &self.design.plan.metrics[place];
-        let Some(share) = self.design.percentile_cap(place) else {
+    pub(crate) fn cap(&self, index: usize) -> Option<f64> {
+        let metric = &self.design.plan.metrics[index];
+        let Some(share) = self.design.percentile_cap(index) else {
             return metric.cap;
         };
 
@@ -195,7 +195,7 @@ impl Join {
         let last_look = Schedule::of(self, window).last;
         let closed =
             (0..self.units.len()).filter(|unit| self.units[*unit].time + window <= last_look);
-        let values = closed.map(|unit| self.measured(unit, self.design.inputs[place].0));
+        let values = closed.map(|unit| self.measured(unit, self.design.inputs[index].0));
         let mut values: Vec<f64> = values.filter(|value| *value > 0.0).collect();
         values.sort_unstable_by(f64::total_cmp);
         quantile(&values, share)
@@ -233,12 +233,12 @@ impl Reading<'_> {
 
     /// Returns the value of a unit, and its denominator or pre-exposure value.
     fn pair(&self, unit: usize) -> (f64, Option<f64>) {
-        let most = if self.metric.kind.is_binary() {
+        let cap = if self.metric.kind.is_binary() {
             1.0
         } else {
             self.cap.unwrap_or(f64::MAX)
         };
-        let measured = |measure| self.join.measured(unit, measure).min(most);
+        let measured = |measure| self.join.measured(unit, measure).min(cap);
         (measured(self.inputs.0), self.inputs.1.map(measured))
     }
 
@@ -323,15 +323,15 @@ impl Reading<'_> {
         // The step and the phase both grow with time, so their sum identifies the pair.
         let mut cohorts = vec![Sums::default(); (self.open + phases.count()) * arms];
         let mut pairs = vec![None; self.open + phases.count()];
-        for (place, unit) in self
+        for (index, unit) in self
             .join
             .units
             .iter()
             .enumerate()
-            .filter(|(place, _)| self.includes(*place))
+            .filter(|(index, _)| self.includes(*index))
         {
             let ((y, x), step, phase) =
-                (self.pair(place), self.step(unit), phases.index(unit.time));
+                (self.pair(index), self.step(unit), phases.index(unit.time));
             cohorts[(step + phase) * arms + usize::from(unit.arm)].push(y, x.unwrap_or(0.0));
             pairs[step + phase] = Some((step, phase));
         }
@@ -369,14 +369,14 @@ impl Reading<'_> {
         let mut order: Vec<(u32, u32)> = units
             .iter()
             .zip(0..)
-            .map(|(unit, place)| (self.step(unit) as u32, place))
+            .map(|(unit, index)| (self.step(unit) as u32, index))
             .collect();
         order.sort_unstable();
         let (mut order, mut counts) = (order.into_iter().peekable(), vec![0; arms]);
         let mut totals: Vec<Option<(u16, f64, f64)>> = vec![None; self.join.clusters];
         let looks = self.steps(totals.len()).map(|step| {
-            while let Some((_, place)) = order.next_if(|(own, _)| *own as usize <= step) {
-                let (unit, (y, x)) = (&units[place as usize], self.pair(place as usize));
+            while let Some((_, index)) = order.next_if(|(own, _)| *own as usize <= step) {
+                let (unit, (y, x)) = (&units[index as usize], self.pair(index as usize));
                 let total = totals[unit.cluster as usize].get_or_insert((unit.arm, 0.0, 0.0));
                 (total.1, total.2) = (total.1 + y, total.2 + x.unwrap_or(1.0));
                 counts[usize::from(unit.arm)] += 1;
@@ -410,8 +410,8 @@ impl Reading<'_> {
         let is_clustered = self.join.design.plan.cluster.is_some();
         let (mut values, mut counts) = (vec![Vec::new(); arms], vec![vec![0; self.open + 1]; arms]);
         (0..units.len())
-            .filter(|place| self.includes(*place))
-            .map(|place| &units[place])
+            .filter(|index| self.includes(*index))
+            .map(|index| &units[index])
             .for_each(|unit| counts[usize::from(unit.arm)][self.step(unit)] += 1);
         // Groups are numbered densely, so that units without values add no cost to a look.
         let mut numbers = vec![
@@ -423,14 +423,14 @@ impl Reading<'_> {
             }
         ];
         let mut groups = vec![0; arms];
-        for (value, place) in self.join.values[self.inputs.0]
+        for (value, index) in self.join.values[self.inputs.0]
             .iter()
-            .filter(|(_, place)| self.includes(*place as usize))
+            .filter(|(_, index)| self.includes(*index as usize))
         {
-            let unit = &units[*place as usize];
+            let unit = &units[*index as usize];
             let (arm, number) = (
                 usize::from(unit.arm),
-                &mut numbers[if is_clustered { unit.cluster } else { *place } as usize],
+                &mut numbers[if is_clustered { unit.cluster } else { *index } as usize],
             );
             if *number == u32::MAX {
                 (*number, groups[arm]) = (groups[arm], groups[arm] + 1);

@@ -77,8 +77,8 @@ fn standardised(
         None if metric.kind.is_binary() && baseline > 0.0 && baseline.max(changed) < 1.0 => {
             // Unequally allocated variants are tested with the larger of Welch's variance and the pooled variance.
             let (one, two) = (baseline * (1.0 - baseline), changed * (1.0 - changed));
-            let most = control.max(other) / (control + other);
-            (most * one.max(two) + (1.0 - most) * one.min(two)).sqrt()
+            let larger_share = control.max(other) / (control + other);
+            (larger_share * one.max(two) + (1.0 - larger_share) * one.min(two)).sqrt()
         }
         None if metric.kind.is_binary() => {
             return Err(
@@ -130,17 +130,17 @@ impl Sizing {
     /// Returns the metric whose planning parameters are incomplete, and the reason.
     pub fn of(design: &Design) -> Result<Sizing, String> {
         let plan = &design.plan;
-        let kept = 1.0 - plan.holdout.as_ref().map_or(0.0, |holdout| holdout.share.0);
+        let eligible = 1.0 - plan.holdout.as_ref().map_or(0.0, |holdout| holdout.share.0);
         let daily = plan
             .units_per_day
-            .map(|units| units as f64 * design.final_traffic().0 * kept);
+            .map(|units| units as f64 * design.final_traffic().0 * eligible);
         let expected = daily
             .zip(plan.duration)
             .map(|(daily, span)| (daily * span.0 as f64 / DAY as f64) as u64);
         let (control, other) = sides(design);
-        let (mut needs, mut most) = (Vec::new(), None);
+        let (mut needs, mut max_units) = (Vec::new(), None);
         for metric in &plan.metrics {
-            let fault = |why| format!("metric `{}`: {why}", metric.name);
+            let fault = |reason| format!("metric `{}`: {reason}", metric.name);
             let Some(effect) = standardised(metric, (control, other)).map_err(fault)? else {
                 continue;
             };
@@ -163,7 +163,7 @@ impl Sizing {
                 .ok_or_else(|| fault("the effect is too small to detect"))?;
             let units = (own / control).ceil();
             if metric.role == Role::Primary {
-                most = most.max(Some(units as u64));
+                max_units = max_units.max(Some(units as u64));
             }
             needs.push(Need {
                 metric: metric.name.clone(),
@@ -180,7 +180,7 @@ impl Sizing {
             });
         }
         Ok(Sizing {
-            units: plan.units.or(most),
+            units: plan.units.or(max_units),
             expected_units: expected,
             needs,
             is_clustered: plan.cluster.is_some(),
@@ -224,11 +224,11 @@ impl Sizing {
                 );
             }
         }
-        let most = self.needs.iter().map(|need| need.units).max();
-        if let Some(planned) = self.units.filter(|planned| Some(*planned) < most) {
+        let max_units = self.needs.iter().map(|need| need.units).max();
+        if let Some(planned) = self.units.filter(|planned| Some(*planned) < max_units) {
             let _ = writeln!(text, "warning: the plan has only {} units", count(planned));
         }
-        if self.is_clustered && most.is_some() {
+        if self.is_clustered && max_units.is_some() {
             text.push_str("warning: this estimate assumes independent units; if units within a cluster are correlated, many times \
              more are required\n");
         }

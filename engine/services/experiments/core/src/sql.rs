@@ -181,9 +181,9 @@ pub(crate) fn unavailable(reason: &str) -> String {
 }
 
 /// Returns a query that computes a metric at a look: for each variant, its value and the sums needed for its variance.
-pub(crate) fn of_metric(join: &Join, place: usize, look: i64) -> String {
+pub(crate) fn of_metric(join: &Join, index: usize, look: i64) -> String {
     let design = &join.design;
-    let (metric, (y, x)) = (&design.plan.metrics[place], design.inputs[place]);
+    let (metric, (y, x)) = (&design.plan.metrics[index], design.inputs[index]);
     let measures: Vec<&Measure> = [Some(y), x]
         .into_iter()
         .flatten()
@@ -212,21 +212,21 @@ pub(crate) fn of_metric(join: &Join, place: usize, look: i64) -> String {
         );
     }
     let total = |measure: &&Measure| {
-        let each = if measure.fold == Fold::Sum {
+        let term = if measure.fold == Fold::Sum {
             "e.value"
         } else {
             "1"
         };
         let total = format!(
-            "CAST(coalesce(sum(CASE WHEN {} THEN {each} END), 0) AS DOUBLE)",
+            "CAST(coalesce(sum(CASE WHEN {} THEN {term} END), 0) AS DOUBLE)",
             counts(design, measure)
         );
-        let most = if metric.kind.is_binary() {
+        let cap = if metric.kind.is_binary() {
             Some(1.0)
         } else {
-            join.caps[place]
+            join.caps[index]
         };
-        most.map_or(total.clone(), |most| format!("least({total}, {most})"))
+        cap.map_or(total.clone(), |cap| format!("least({total}, {cap})"))
     };
     let (y, x) = (
         total(&measures[0]),

@@ -89,7 +89,7 @@ pub fn analyse_table(text: &str, options: &TableOptions) -> Result<Report, Strin
     let design = Arc::new(design(&table, options, &weights)?);
 
     let mut exposed = Exposed::new(design.clone(), Horizon::Whole);
-    table.each(|row, cells| {
+    table.for_each_row(|row, cells| {
         let segments = table
             .segments
             .iter()
@@ -114,7 +114,7 @@ pub fn analyse_table(text: &str, options: &TableOptions) -> Result<Report, Strin
             .split
             .variants
             .iter()
-            .map(|one| format!("`{}` {}", one.variant, percent(one.share)));
+            .map(|variant| format!("`{}` {}", variant.variant, percent(variant.share)));
         report.split.p_value = None;
         report.split.words = format!(
             "The split was not checked: it is {}. Pass the planned weights to check it.",
@@ -159,26 +159,26 @@ fn withhold(report: &mut Report, reason: &str, next: String) {
 fn describe_metrics(report: &mut Report, join: &Join, options: &TableOptions) {
     let planned = &join.design.plan.metrics;
     let segments = (report.metrics.len() - planned.len()) / planned.len();
-    let of_segments = (0..planned.len()).flat_map(|place| std::iter::repeat_n(place, segments));
+    let of_segments = (0..planned.len()).flat_map(|index| std::iter::repeat_n(index, segments));
 
-    for (metric, place) in report
+    for (metric, index) in report
         .metrics
         .iter_mut()
         .zip((0..planned.len()).chain(of_segments))
     {
-        let how = if metric.kind.is_binary() {
+        let prefix = if metric.kind.is_binary() {
             "The fraction of units with"
         } else {
             "The mean of"
         };
-        metric.about = format!("{how} `{}`{}.", metric.name, capping(join, place));
+        metric.about = format!("{prefix} `{}`{}.", metric.name, capping(join, index));
         if metric.better == Direction::Lower {
             metric.about += " Lower is better.";
         } else if !options.metrics.is_empty() {
             metric.about += " Higher is better.";
         } else {
-            for one in &mut metric.comparisons {
-                one.words = one
+            for comparison in &mut metric.comparisons {
+                comparison.words = comparison
                     .words
                     .replacen("Better:", "Higher:", 1)
                     .replacen("Worse:", "Lower:", 1);

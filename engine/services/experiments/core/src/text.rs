@@ -24,14 +24,14 @@ pub(crate) fn number(value: f64) -> String {
     let size = value.abs();
     match [100.0, 10.0, 1.0, 0.1, 0.01, 0.001]
         .iter()
-        .position(|least| size >= *least)
+        .position(|threshold| size >= *threshold)
     {
         Some(0) if size < 1e15 => format!(
             "{}{}",
             if value < 0.0 { "-" } else { "" },
             count(size.round() as u64)
         ),
-        Some(places @ 1..) => format!("{value:.places$}"),
+        Some(decimals @ 1..) => format!("{value:.decimals$}"),
         _ if size == 0.0 => "0".to_owned(),
         _ => format!("{value:.2e}"),
     }
@@ -104,9 +104,12 @@ impl MetricResult {
 }
 
 /// Describes the change in a metric, as the rest of a sentence that begins with the metric's name.
-pub(crate) fn change(metric: &MetricResult, one: &Comparison) -> String {
-    let ((factor, unit), effect) = (metric.scale(), one.absolute.map_or(0.0, |test| test.effect));
-    let size = one.relative.map_or_else(
+pub(crate) fn change(metric: &MetricResult, comparison: &Comparison) -> String {
+    let ((factor, unit), effect) = (
+        metric.scale(),
+        comparison.absolute.map_or(0.0, |test| test.effect),
+    );
+    let size = comparison.relative.map_or_else(
         || format!("{}{unit}", number(factor * effect.abs())),
         |test| relative(test.effect.abs()),
     );
@@ -117,12 +120,12 @@ pub(crate) fn change(metric: &MetricResult, one: &Comparison) -> String {
 }
 
 /// Describes a metric's cap, as part of its definition.
-pub(crate) fn capping(join: &Join, place: usize) -> String {
+pub(crate) fn capping(join: &Join, index: usize) -> String {
     let percentile = join
         .design
-        .percentile_cap(place)
+        .percentile_cap(index)
         .map(|share| format!("the {} quantile of the values above 0", percent(share)));
-    match (join.caps[place].map(number), percentile) {
+    match (join.caps[index].map(number), percentile) {
         (Some(cap), Some(percentile)) => format!(", capped at {cap} per unit ({percentile})"),
         (Some(cap), None) => format!(", capped at {cap} per unit"),
         (None, Some(percentile)) => format!(", capped at {percentile}"),
@@ -131,9 +134,9 @@ pub(crate) fn capping(join: &Join, place: usize) -> String {
 }
 
 /// Returns a human-readable definition of a metric.
-pub(crate) fn about(join: &Join, place: usize) -> String {
+pub(crate) fn about(join: &Join, index: usize) -> String {
     let design = &join.design;
-    let metric = &design.plan.metrics[place];
+    let metric = &design.plan.metrics[index];
     let event = metric.event.as_deref().unwrap_or_default();
     let term = |term: &Option<Term>| match term {
         Some(Term::Sum(event)) => format!("the sum of `{event}`"),
@@ -159,7 +162,7 @@ pub(crate) fn about(join: &Join, place: usize) -> String {
         Some(after) => write!(words, ", from {after} to {window} after the first exposure"),
         None => write!(words, ", within {window} of the first exposure"),
     };
-    words += &capping(join, place);
+    words += &capping(join, index);
     words.extend(
         metric
             .cuped
@@ -174,7 +177,12 @@ pub(crate) fn about(join: &Join, place: usize) -> String {
 }
 
 /// Explains why a comparison has no result.
-fn missing_result(join: &Join, metric: &Metric, result: &MetricResult, one: &Comparison) -> String {
+fn missing_result(
+    join: &Join,
+    metric: &Metric,
+    result: &MetricResult,
+    comparison: &Comparison,
+) -> String {
     let plan = &join.design.plan;
     let noun = if plan.cluster.is_some() {
         "clusters"
@@ -190,7 +198,7 @@ fn missing_result(join: &Join, metric: &Metric, result: &MetricResult, one: &Com
         .iter()
         .all(|variant| variant.value == Some(0.0));
     match () {
-            () if one.status == Status::Unclear => {
+            () if comparison.status == Status::Unclear => {
                 "No difference so far: all units have the same value.".to_owned()
             }
             () if result.is_waiting() && !result.is_final => {
@@ -199,13 +207,13 @@ fn missing_result(join: &Join, metric: &Metric, result: &MetricResult, one: &Com
                     Span(join.design.window(metric))
                 )
             }
-            () if !one.looks.is_empty() && plan.method == Method::Fixed && !result.is_final => {
+            () if !comparison.looks.is_empty() && plan.method == Method::Fixed && !result.is_final => {
                 "No result before the planned end: this test allows only one look.".to_owned()
             }
-            () if join.phases.has_varying_split() && !is_few && one.absolute.is_none() && result.variants.iter().all(|variant| variant.stderr.is_none()) => {
+            () if join.phases.has_varying_split() && !is_few && comparison.absolute.is_none() && result.variants.iter().all(|variant| variant.stderr.is_none()) => {
             "No result: the variants were never assigned at the same time.".to_owned()
         }
-        () if is_few || one.absolute.is_some() => {
+        () if is_few || comparison.absolute.is_some() => {
                 format!("No result: each variant needs at least {LEAST_UNITS} {noun}.")
             }
             () if is_all_zero => {
@@ -225,14 +233,18 @@ pub(crate) fn reading(
     join: &Join,
     metric: &Metric,
     result: &MetricResult,
-    one: &Comparison,
+    comparison: &Comparison,
 ) -> String {
     let margin = percent(metric.margin.unwrap_or_default().0);
-    let Some(look) = one.looks.last().filter(|_| one.status != Status::TooEarly) else {
-        return missing_result(join, metric, result, one);
+    let Some(look) = comparison
+        .looks
+        .last()
+        .filter(|_| comparison.status != Status::TooEarly)
+    else {
+        return missing_result(join, metric, result, comparison);
     };
     let is_apart = look.ci[0] > 0.0 || look.ci[1] < 0.0;
-    let verdict = match one.status {
+    let verdict = match comparison.status {
         Status::Better => "Better".to_owned(),
         Status::Worse => "Worse".to_owned(),
         Status::Interacts => "The factors interact".to_owned(),
@@ -244,7 +256,7 @@ pub(crate) fn reading(
         _ if is_apart => "Not significant after the multiple-comparison correction".to_owned(),
         _ => "No significant difference".to_owned(),
     };
-    let lift = one.relative.map(|test| {
+    let lift = comparison.relative.map(|test| {
         format!(
             "{}{}, ",
             if test.effect >= NEGLIGIBLE { "+" } else { "" },
@@ -268,7 +280,7 @@ impl Report {
             .split
             .variants
             .iter()
-            .map(|one| format!("{} {}", one.variant, count(one.units)));
+            .map(|variant| format!("{} {}", variant.variant, count(variant.units)));
         let _ = write!(text, "  {}", units.collect::<Vec<_>>().join(", "));
         if self.split.units_in_two_variants > 0 {
             let _ = write!(
@@ -290,17 +302,17 @@ impl Report {
                 Role::Secondary => " (secondary)",
                 Role::Guardrail => " (guardrail)",
             };
-            let shown = |one: &crate::report::VariantValue| {
+            let shown = |variant: &crate::report::VariantValue| {
                 metric.value(if metric.is_waiting() {
-                    one.so_far
+                    variant.so_far
                 } else {
-                    one.value
+                    variant.value
                 })
             };
             let values: Vec<String> = metric
                 .variants
                 .iter()
-                .map(|one| format!("{} {}", one.variant, shown(one)))
+                .map(|variant| format!("{} {}", variant.variant, shown(variant)))
                 .collect();
             let _ = writeln!(
                 text,
@@ -318,7 +330,7 @@ impl Report {
                 metric
                     .comparisons
                     .iter()
-                    .map(|one| format!("  {}{doubt}: {}\n", one.name, one.words)),
+                    .map(|variant| format!("  {}{doubt}: {}\n", variant.name, variant.words)),
             );
         }
         if text.contains("(likely ") {

@@ -96,7 +96,7 @@ impl Join {
             planned: planned[arm],
         };
         let variants: Vec<VariantShare> = (0..arms.len()).map(variant).collect();
-        let lack = |one: &&VariantShare| (one.planned - one.share) / one.planned.sqrt();
+        let lack = |entry: &&VariantShare| (entry.planned - entry.share) / entry.planned.sqrt();
         let short = variants
             .iter()
             .max_by(|a, b| lack(a).total_cmp(&lack(b)))
@@ -249,13 +249,13 @@ impl Join {
                 continue;
             }
             let sizes = (0..self.units.len()).map(|unit| self.measured(unit, *measure).abs());
-            let (most, total, some) = sizes.fold((0.0, 0.0, 0), |(most, total, some), size| {
-                (size.max(most), total + size, some + u64::from(size > 0.0))
+            let (max, total, some) = sizes.fold((0.0, 0.0, 0), |(max, total, some), size| {
+                (size.max(max), total + size, some + u64::from(size > 0.0))
             });
-            if some >= 100 && most > 0.2 * total {
+            if some >= 100 && max > 0.2 * total {
                 warnings.push(format!(
                     "One unit accounts for {} of all `{}`. Check its events, or set a `cap` if the metric is a mean.",
-                    percent(most / total),
+                    percent(max / total),
                     metric.name
                 ));
             }
@@ -328,21 +328,21 @@ impl Join {
                 next.to_owned(),
             );
         }
-        if let Some((metric, one)) = with(Status::Broken) {
+        if let Some((metric, comparison)) = with(Status::Broken) {
             let headline = format!(
                 "`{}` breaks a guardrail: {} {}.",
-                one.name,
+                comparison.name,
                 metric.name,
-                change(metric, one)
+                change(metric, comparison)
             );
             return (
                 Decision::Stop,
                 headline,
-                format!("Do not ship `{}`.", one.name),
+                format!("Do not ship `{}`.", comparison.name),
             );
         }
-        if let Some((metric, one)) = with(Status::Interacts) {
-            return self.with_interaction(metric, &one.name, metrics);
+        if let Some((metric, comparison)) = with(Status::Interacts) {
+            return self.with_interaction(metric, &comparison.name, metrics);
         }
         if let Some((variant, headline)) = self.winner(&primary) {
             return self.with_winner(&variant, headline, metrics);
@@ -355,12 +355,12 @@ impl Join {
         };
         let are_all_worse =
             (0..contrasts.len()).all(|at| contrasts[at].is_interaction || is_worse(at));
-        if let Some((metric, one)) = with(Status::Worse).filter(|_| are_all_worse) {
+        if let Some((metric, comparison)) = with(Status::Worse).filter(|_| are_all_worse) {
             let headline = format!(
                 "`{}` is worse: {} {}.",
-                one.name,
+                comparison.name,
                 metric.name,
-                change(metric, one)
+                change(metric, comparison)
             );
             return (Decision::Stop, headline, format!("Keep `{control}`."));
         }
@@ -388,7 +388,7 @@ impl Join {
         } else {
             -1.0
         };
-        let gain = |one: &&VariantValue| one.value.map_or(f64::MIN, |value| sign * value);
+        let gain = |variant: &&VariantValue| variant.value.map_or(f64::MIN, |value| sign * value);
         let best = metric
             .variants
             .iter()
@@ -428,7 +428,7 @@ impl Join {
                 metric
                     .comparisons
                     .iter()
-                    .any(|one| one.name == variant && one.status == status)
+                    .any(|comparison| comparison.name == variant && comparison.status == status)
             };
             metrics
                 .iter()
@@ -476,9 +476,9 @@ impl Join {
             .iter()
             .filter(|metric| metric.role != Role::Secondary);
         let mut all = deciding.flat_map(|metric| &metric.comparisons);
-        let has_result = all
-            .clone()
-            .any(|one| one.status != Status::TooEarly && !one.looks.is_empty());
+        let has_result = all.clone().any(|comparison| {
+            comparison.status != Status::TooEarly && !comparison.looks.is_empty()
+        });
         match (self.units.is_empty(), is_over) {
             (true, _) => {
                 let decision = if is_over {
@@ -494,11 +494,11 @@ impl Join {
                 )
             }
             (_, true) if !has_result => {
-                let why = all.next().map_or("", |one| &one.words);
+                let reason = all.next().map_or("", |comparison| &comparison.words);
                 (
                     Decision::Inconclusive,
                     "No test could be run.".to_owned(),
-                    format!("Check the data and the plan. {why}"),
+                    format!("Check the data and the plan. {reason}"),
                 )
             }
             (_, true) => {
@@ -545,13 +545,16 @@ impl Join {
 }
 
 fn comparisons(metrics: &[MetricResult]) -> impl Iterator<Item = (&MetricResult, &Comparison)> {
-    metrics
-        .iter()
-        .flat_map(|metric| metric.comparisons.iter().map(move |one| (metric, one)))
+    metrics.iter().flat_map(|metric| {
+        metric
+            .comparisons
+            .iter()
+            .map(move |comparison| (metric, comparison))
+    })
 }
 
 /// Returns the first comparison with this status among the non-secondary metrics.
 fn first_with(metrics: &[MetricResult], status: Status) -> Option<(&MetricResult, &Comparison)> {
     comparisons(metrics)
-        .find(|(metric, one)| one.status == status && metric.role != Role::Secondary)
+        .find(|(metric, comparison)| comparison.status == status && metric.role != Role::Secondary)
 }

@@ -274,18 +274,18 @@ impl Layout {
     fn follow(&mut self, options: &Options) {
         for &field in Field::all_of(self.kind) {
             let word = field.word(self.kind);
-            let Some(wanted) = options.columns.get(word) else {
+            let Some(requested) = options.columns.get(word) else {
                 continue;
             };
-            let wanted_key = key(wanted);
-            let is_like = |name: &str| !wanted_key.is_empty() && key(name) == wanted_key;
+            let requested_key = key(requested);
+            let is_like = |name: &str| !requested_key.is_empty() && key(name) == requested_key;
             let is_inner = |name: &String| {
                 name.split_once('.')
                     .is_some_and(|(_, inner)| is_like(inner))
             };
             let names = || self.names.iter();
             let found = names()
-                .position(|name| name == wanted.trim())
+                .position(|name| name == requested.trim())
                 .or_else(|| names().position(|name| is_like(name)))
                 .or_else(|| names().position(is_inner));
             self.columns[field as usize] = found;
@@ -294,7 +294,7 @@ impl Layout {
             } else {
                 self.notes.push(format!(
                     "Column {}, set in `columns.{word}`, is missing from some or all rows.",
-                    quote(wanted)
+                    quote(requested)
                 ));
             }
         }
@@ -307,9 +307,9 @@ impl Layout {
         }
         let is_free = |column: &usize| !self.columns.contains(&Some(*column));
         let free = || (0..meanings.len()).filter(is_free);
-        let fitting = |wanted: Field| {
+        let fitting = |target: Field| {
             let mut found: Vec<usize> = free()
-                .filter(|column| meanings[*column].is_some_and(|(field, _)| field == wanted))
+                .filter(|column| meanings[*column].is_some_and(|(field, _)| field == target))
                 .collect();
             found.sort_by_key(|column| meanings[*column].map(|(_, rank)| rank));
             found
@@ -413,7 +413,7 @@ impl Layout {
 
     /// Returns the column in which a table from PostHog has the other fields, as JSON text.
     pub fn embedded(&self) -> Option<usize> {
-        let position = |wanted: &str| self.names.iter().position(|name| name == wanted);
+        let position = |target: &str| self.names.iter().position(|name| name == target);
         position("distinct_id").and(position(PROPERTIES))
     }
 

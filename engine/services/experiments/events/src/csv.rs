@@ -168,7 +168,7 @@ impl<'a> Csv<'a> {
             return Err(Fault::of_line(self.line, reason));
         }
         if !may_be_cut {
-            self.padding = Some(self.padding.map_or(extra, |least| least.min(extra)));
+            self.padding = Some(self.padding.map_or(extra, |min| min.min(extra)));
         }
         Ok(())
     }
@@ -219,7 +219,7 @@ impl<'a> Csv<'a> {
                     format!("the additional header {} is missing a column", quote(line)),
                 ))
             }
-            _ => sink.refuse(fault),
+            _ => sink.reject(fault),
         }
     }
 }
@@ -227,12 +227,12 @@ impl<'a> Csv<'a> {
 /// Returns true for cells such as `39` and `70 €`.
 fn may_be_one_number(halves: &[Cell<'_>]) -> bool {
     let is_digit = |c: char| c.is_ascii_digit();
-    let [whole, rest] = halves else {
+    let [integer, rest] = halves else {
         return false;
     };
-    let are_bare = whole.form == Form::Bare && rest.form == Form::Bare;
+    let are_bare = integer.form == Form::Bare && rest.form == Form::Bare;
     are_bare
-        && whole.text.ends_with(is_digit)
+        && integer.text.ends_with(is_digit)
         && rest.text.starts_with(is_digit)
         && !rest.text.contains(['-', ':', '/'])
 }
@@ -256,7 +256,7 @@ impl Scanner for Csv<'_> {
                 Err(Stop::OpenQuote)
                     if line_breaks(rest.trim_end().as_bytes()) == 0 && ending == Ending::Final =>
                 {
-                    sink.refuse(Fault::of_line(self.line, OPEN_QUOTE))?;
+                    sink.reject(Fault::of_line(self.line, OPEN_QUOTE))?;
                     return Ok(text.len());
                 }
                 Err(Stop::OpenQuote) => return Err(Fault::of_line(self.line, OPEN_QUOTE)),
@@ -276,7 +276,7 @@ impl Scanner for Csv<'_> {
                     sink.note(&format!("The last line ({}) has fewer cells than the header: the file may be truncated.", self.line));
                 }
                 Ok(()) => {}
-                Err(fault) if self.has_time(&cells) => sink.refuse(fault)?,
+                Err(fault) if self.has_time(&cells) => sink.reject(fault)?,
                 Err(fault) => self.other(&rest[..extent.length], fault, sink)?,
             }
             at += extent.length;

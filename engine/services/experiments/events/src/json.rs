@@ -9,7 +9,7 @@ use crate::{
     rows::{Record, Scanner, Sink},
 };
 pub use cursor::PROPERTIES;
-use cursor::{Cursor, Member, Place, Reached, Stop, Type, embedded};
+use cursor::{Cursor, Member, Nesting, Reached, Stop, Type, embedded};
 use holdfast_money::text::key;
 use holdfast_tabular::{Ending, Mark, line_breaks, trim};
 use std::{
@@ -108,18 +108,20 @@ impl<'a> Json<'a> {
         }
         Ok(match self.state {
             State::Top if cursor.eat(b'[')? => Step::To(State::InArray),
-            State::Top if cursor.eat(b'{')? => match cursor.members(Place::Top, members)? {
+            State::Top if cursor.eat(b'{')? => match cursor.members(Nesting::Top, members)? {
                 Reached::End => Step::Row,
                 Reached::List => Step::To(State::InList),
             },
             State::Top => return Err(Stop::Broken),
-            State::AfterList => match cursor.members(Place::Top, members)? {
+            State::AfterList => match cursor.members(Nesting::Top, members)? {
                 Reached::End => Step::To(State::Top),
                 Reached::List => Step::SecondList,
             },
             State::InArray if cursor.eat(b']')? => Step::To(State::Top),
             State::InList if cursor.eat(b']')? => Step::To(State::AfterList),
-            _ if cursor.eat(b'{')? => cursor.members(Place::Listed, members).map(|_| Step::Row)?,
+            _ if cursor.eat(b'{')? => cursor
+                .members(Nesting::Listed, members)
+                .map(|_| Step::Row)?,
             _ => cursor.value().map(|_| Step::NoObject)?,
         })
     }
@@ -280,7 +282,7 @@ impl<'a> Json<'a> {
             && further_lines <= 2
             && (next.is_empty() || next.starts_with('{') || further_lines == 0);
         if is_line {
-            sink.refuse(Fault::of_line(
+            sink.reject(Fault::of_line(
                 self.line,
                 format!("{} is not a JSON object", quote(&text[..length])),
             ))?;
@@ -317,9 +319,9 @@ impl Scanner for Json<'_> {
             match self.step(&mut cursor, &mut members) {
                 Ok(Step::Row) => self
                     .take(&members, sink)
-                    .or_else(|fault| sink.refuse(fault))?,
+                    .or_else(|fault| sink.reject(fault))?,
                 Ok(Step::NoObject) => {
-                    sink.refuse(Fault::of_line(self.line, "the row is not a JSON object"))?
+                    sink.reject(Fault::of_line(self.line, "the row is not a JSON object"))?
                 }
                 Ok(Step::SecondList) => {
                     return Err(Fault::of_line(

@@ -142,16 +142,16 @@ fn unreadable(error: impl fmt::Display) -> Fault {
     Fault::of_file(format!("cannot read the file: {error}"))
 }
 
-/// Reads a file and passes its rows to `each`, in order. An error from `each` is reported as an error in that row.
+/// Reads a file and passes its rows to `on_row`, in order. An error from `on_row` is reported as an error in that row.
 ///
-/// `each` receives the rows that precede an error, so a caller that needs all-or-nothing behaviour must buffer them.
+/// `on_row` receives the rows that precede an error, so a caller that needs all-or-nothing behaviour must buffer them.
 pub fn read(
     kind: Kind,
     source: &mut dyn Read,
     options: &Options,
-    each: &mut dyn FnMut(&Row<'_>) -> Result<(), String>,
+    on_row: &mut dyn FnMut(&Row<'_>) -> Result<(), String>,
 ) -> Result<Summary, Fault> {
-    read_with(kind, source, options, &Default::default(), each)
+    read_with(kind, source, options, &Default::default(), on_row)
 }
 
 /// Like [`read`], with the options that all importers share. They take precedence.
@@ -160,9 +160,9 @@ pub fn read_with(
     source: &mut dyn Read,
     options: &Options,
     table: &holdfast_tabular::Options,
-    each: &mut dyn FnMut(&Row<'_>) -> Result<(), String>,
+    on_row: &mut dyn FnMut(&Row<'_>) -> Result<(), String>,
 ) -> Result<Summary, Fault> {
-    read_with_attributes(kind, source, options, table, &mut |row, _| each(row))
+    read_with_attributes(kind, source, options, table, &mut |row, _| on_row(row))
 }
 
 /// A consumer of rows and their attributes.
@@ -202,7 +202,7 @@ pub fn read_with_attributes(
     source: &mut dyn Read,
     options: &Options,
     table: &holdfast_tabular::Options,
-    each: &mut Each<'_>,
+    on_row: &mut Each<'_>,
 ) -> Result<Summary, Fault> {
     let options = &options.merged(table);
     options.check().map_err(Fault::of_file)?;
@@ -211,10 +211,10 @@ pub fn read_with_attributes(
 
     if json::is_json(input.text()) {
         table.reject(&["delimiter"], "JSON").map_err(unreadable)?;
-        return scan(json::Json::new(kind, options), input, options, each);
+        return scan(json::Json::new(kind, options), input, options, on_row);
     }
     match csv::Csv::open(kind, options, table.delimiter, &mut input)? {
-        Some(csv) => scan(csv, input, options, each),
+        Some(csv) => scan(csv, input, options, on_row),
         None => Ok(Summary::default()),
     }
 }
@@ -224,14 +224,14 @@ fn scan<S: Scanner>(
     mut scanner: S,
     mut input: Window<'_>,
     options: &Options,
-    each: &mut Each<'_>,
+    on_row: &mut Each<'_>,
 ) -> Result<Summary, Fault> {
     let mut survey = Survey::new(options)?;
     let mut scout = scanner.clone();
     // The second pass hits the same error, after delivering the rows before it.
     let _ = scout.scan(input.text(), input.ending(), &mut survey);
     scanner.learn(scout);
-    let mut rows = Rows::new(survey, options.on_error, each);
+    let mut rows = Rows::new(survey, options.on_error, on_row);
     loop {
         let used = scanner.scan(input.text(), input.ending(), &mut rows)?;
         if input.ending() == Ending::Final {

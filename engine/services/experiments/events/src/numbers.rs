@@ -186,28 +186,32 @@ fn short(cell: &[u8]) -> Option<Reading> {
     if digits.is_empty() || digits.len() > 15 {
         return None;
     }
-    let (mut whole, mut mark) = (0_i64, None);
+    let (mut mantissa, mut mark) = (0_i64, None);
     for (at, &byte) in digits.iter().enumerate() {
         match byte {
-            b'0'..=b'9' => whole = whole.wrapping_mul(10).wrapping_add(i64::from(byte - b'0')),
+            b'0'..=b'9' => {
+                mantissa = mantissa
+                    .wrapping_mul(10)
+                    .wrapping_add(i64::from(byte - b'0'))
+            }
             b'.' | b',' if mark.is_none() && at > 0 && at + 1 < digits.len() => mark = Some(at),
             _ => return None,
         }
     }
-    let whole = sign * whole as f64;
+    let mantissa = sign * mantissa as f64;
     let Some(at) = mark else {
-        return Some(Reading::Whole(whole));
+        return Some(Reading::Whole(mantissa));
     };
     let decimals = digits.len() - at - 1;
-    let value = whole / POWERS[decimals];
+    let value = mantissa / POWERS[decimals];
     let may_be_thousands = decimals == 3 && at <= 3 && digits[0] != b'0';
     Some(match (digits[at], may_be_thousands) {
         (b'.', true) => Reading::Open {
             point: value,
-            comma: whole,
+            comma: mantissa,
         },
         (_, true) => Reading::Open {
-            point: whole,
+            point: mantissa,
             comma: value,
         },
         (b'.', false) => Reading::Marked(value, Mark::Point),

@@ -85,11 +85,11 @@ pub trait Scanner: Clone {
 /// A consumer of a scanner's records.
 pub trait Sink {
     /// Consumes a record. On an error, the scanner checks whether the record is a header, and otherwise calls
-    /// [`Sink::refuse`].
+    /// [`Sink::reject`].
     fn take(&mut self, record: &Record<'_>) -> Result<(), Fault>;
 
     /// Handles an invalid row, and returns the error if reading must stop.
-    fn refuse(&mut self, fault: Fault) -> Result<(), Fault>;
+    fn reject(&mut self, fault: Fault) -> Result<(), Fault>;
 
     /// Adds a note to the summary.
     fn note(&mut self, note: &str);
@@ -169,7 +169,7 @@ impl Sink for Survey {
         self.time(record).map(drop)
     }
 
-    fn refuse(&mut self, _: Fault) -> Result<(), Fault> {
+    fn reject(&mut self, _: Fault) -> Result<(), Fault> {
         Ok(())
     }
 
@@ -180,7 +180,7 @@ impl Sink for Survey {
 pub struct Rows<'a> {
     survey: Survey,
     on_error: OnError,
-    each: &'a mut Each<'a>,
+    on_row: &'a mut Each<'a>,
     summary: Summary,
     skipped_notes: Vec<String>,
     /// The number of events in a file of exposures that have no variant.
@@ -188,13 +188,13 @@ pub struct Rows<'a> {
 }
 
 impl<'a> Rows<'a> {
-    pub fn new(mut survey: Survey, on_error: OnError, each: &'a mut Each<'a>) -> Rows<'a> {
+    pub fn new(mut survey: Survey, on_error: OnError, on_row: &'a mut Each<'a>) -> Rows<'a> {
         survey.times.restart();
         survey.numbers.restart();
         Rows {
             survey,
             on_error,
-            each,
+            on_row,
             summary: Summary::default(),
             skipped_notes: Vec::new(),
             other_events: 0,
@@ -271,7 +271,7 @@ impl Sink for Rows<'_> {
             experiment: record.id(Field::Experiment)?,
             cluster: record.id(Field::Cluster)?,
         };
-        (self.each)(
+        (self.on_row)(
             &row,
             &Attributes::of(record, anonymous.filter(|id| *id != unit)),
         )
@@ -280,7 +280,7 @@ impl Sink for Rows<'_> {
         Ok(())
     }
 
-    fn refuse(&mut self, fault: Fault) -> Result<(), Fault> {
+    fn reject(&mut self, fault: Fault) -> Result<(), Fault> {
         if self.on_error == OnError::Refuse {
             return Err(fault);
         }

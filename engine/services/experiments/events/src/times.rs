@@ -90,7 +90,7 @@ impl Times {
         let time = match iso::parse(cell) {
             Some((local, "Z")) => Ok(local),
             Some((local, zone)) => self
-                .place(local, zone, header)
+                .resolve(local, zone, header)
                 .or_else(|_| self.read_other(cell, header)),
             None if is_missing(cell) => return Err("the time is missing".into()),
             None => self.read_other(cell, header),
@@ -135,7 +135,7 @@ impl Times {
                 if local % DAY == 0 {
                     self.guess(Guess::Midnight);
                 }
-                return self.place(local, "", header);
+                return self.resolve(local, "", header);
             }
             None => {}
         }
@@ -146,7 +146,7 @@ impl Times {
         if clock.is_none() {
             self.guess(Guess::Midnight);
         }
-        self.place(day * DAY + clock.unwrap_or(0), zone, header)
+        self.resolve(day * DAY + clock.unwrap_or(0), zone, header)
     }
 
     fn written_day(&mut self, date: &str) -> Option<WrittenDay> {
@@ -194,10 +194,10 @@ impl Times {
     }
 
     /// Converts a local time to UTC. `zone` is the text that follows the time.
-    fn place(&mut self, local: i64, zone: &str, header: &HeaderZone) -> Result<i64, String> {
+    fn resolve(&mut self, local: i64, zone: &str, header: &HeaderZone) -> Result<i64, String> {
         let zone = zone.trim_ascii_start();
         if zone.is_empty() {
-            return self.place_without_zone(local, header);
+            return self.resolve_without_zone(local, header);
         }
         let minus = |seconds: i32| local - i64::from(seconds) * SECOND;
         if let Some(seconds) = zones::offset(zone).or_else(|| spelled::offset_before_name(zone)) {
@@ -215,7 +215,7 @@ impl Times {
             return Ok(minus(seconds));
         }
         match zones::named(name) {
-            Some(named) => self.place_in(local, offsets(&named, local)),
+            Some(named) => self.resolve_with_offsets(local, offsets(&named, local)),
             None => Err(format!(
                 "ends in {}, which is an unknown or ambiguous time zone: use an offset, or set `time_zone` to the zone \
                  that it abbreviates",
@@ -224,7 +224,7 @@ impl Times {
         }
     }
 
-    fn place_without_zone(&mut self, local: i64, header: &HeaderZone) -> Result<i64, String> {
+    fn resolve_without_zone(&mut self, local: i64, header: &HeaderZone) -> Result<i64, String> {
         let found = match (header, &self.zone) {
             (HeaderZone::Exact(zone), _) | (_, Some(zone)) => offsets(zone, local),
             (HeaderZone::Likely(zone), None) => {
@@ -242,10 +242,14 @@ impl Times {
                 return Ok(local);
             }
         };
-        self.place_in(local, found)
+        self.resolve_with_offsets(local, found)
     }
 
-    fn place_in(&mut self, local: i64, offsets: Option<AmbiguousOffset>) -> Result<i64, String> {
+    fn resolve_with_offsets(
+        &mut self,
+        local: i64,
+        offsets: Option<AmbiguousOffset>,
+    ) -> Result<i64, String> {
         let offset = match offsets.ok_or("is outside the supported years, 1990 to 2200")? {
             AmbiguousOffset::Unambiguous { offset } => offset,
             AmbiguousOffset::Gap { before, .. } => {

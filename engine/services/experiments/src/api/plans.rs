@@ -5,11 +5,11 @@ use crate::{
     Experiment, Experiments, FlagChange, FlagRule, Refresh, State,
     apply::{Command, Order},
     lookup, ramps,
-    record::{Place, Record},
+    record::{Allocation, Record},
     rules::Enrolment,
 };
 use holdfast_api::{
-    Answer, Consistency, HandlerResult, Problem, RequestContext, Scope, Typed, operations,
+    Consistency, HandlerResult, Problem, RequestContext, Scope, Typed, TypedResponse, operations,
     page::{ListRequest, Page, Position},
     show,
     table::{Operation, Reply},
@@ -149,25 +149,25 @@ impl WithEnrolment {
     }
 }
 
-fn text(one: &Experiment) -> String {
-    let id = &one.id;
-    match one.state {
+fn text(experiment: &Experiment) -> String {
+    let id = &experiment.id;
+    match experiment.state {
         State::Draft => format!(
             "`{id}` is a draft; run `engine experiments start {id}` to freeze its plan and start it\n{}",
-            one.sizing.text()
+            experiment.sizing.text()
         ),
         State::Running => format!(
             "`{id}` has been running since {}\n",
-            one.started.as_deref().unwrap_or_default()
+            experiment.started.as_deref().unwrap_or_default()
         ),
         State::Stopped => {
-            let shipped = one
+            let shipped = experiment
                 .shipped
                 .as_ref()
                 .map(|variant| format!("the shipped variant is `{variant}`\n"));
             let (time, reason) = (
-                one.stopped.as_deref().unwrap_or_default(),
-                one.reason.as_deref().unwrap_or_default(),
+                experiment.stopped.as_deref().unwrap_or_default(),
+                experiment.reason.as_deref().unwrap_or_default(),
             );
             format!(
                 "`{id}` was stopped at {time}: {reason}\n{}",
@@ -179,7 +179,7 @@ fn text(one: &Experiment) -> String {
 
 /// Proposes a command. Returns the experiment, and whether the request was a replay.
 async fn propose(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     id: String,
     order: Order,
 ) -> Result<(Experiment, bool), Problem> {
@@ -187,17 +187,23 @@ async fn propose(
         order,
         Order::Start { flags: Some(_), .. } | Order::Stop { flags: Some(_), .. }
     );
-    let carried = asked.propose::<Experiments>(&Command { id, order }).await?;
+    let proposed = context
+        .propose::<Experiments>(&Command { id, order })
+        .await?;
     // Refresh the flags, so that the next evaluation on this node sees the change.
-    if let Some(Refresh(refresh)) = asked.parts.get().filter(|_| has_flags) {
+    if let Some(Refresh(refresh)) = context.parts.get().filter(|_| has_flags) {
         refresh().await;
     }
-    Ok((carried.outcome?.view()?, carried.replayed))
+    Ok((proposed.outcome?.view()?, proposed.replayed))
 }
 
-async fn carry(asked: &RequestContext<'_>, id: String, order: Order) -> HandlerResult<Experiment> {
-    let (experiment, is_replay) = propose(asked, id, order).await?;
-    Ok(Answer::from(experiment).replayed(is_replay))
+async fn carry(
+    context: &RequestContext<'_>,
+    id: String,
+    order: Order,
+) -> HandlerResult<Experiment> {
+    let (experiment, is_replay) = propose(context, id, order).await?;
+    Ok(TypedResponse::from(experiment).replayed(is_replay))
 }
 
 /// Adds the enrolment to the result of a command. The command has taken effect, so a failed read only omits it.
@@ -205,28 +211,28 @@ async fn with_enrolment(
     context: &RequestContext<'_>,
     design: &Design,
     (experiment, is_replay): (Experiment, bool),
-) -> Answer<WithEnrolment> {
+) -> TypedResponse<WithEnrolment> {
     let reply = WithEnrolment::new(context, design, experiment.clone()).await;
     let reply = reply.unwrap_or(WithEnrolment {
         experiment,
         enrolment: None,
     });
-    Answer::from(reply).replayed(is_replay)
+    TypedResponse::from(reply).replayed(is_replay)
 }
 
 /// Returns a flag change that serves variants. It requires permission to change flags, and admin permission for a
 /// protected set.
 pub(super) fn giving(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     design: &Design,
-    what: &str,
+    action: &str,
     rules: Vec<FlagRule>,
 ) -> Result<Option<FlagChange>, Problem> {
-    let change = FlagChange::of(design, &asked.identity.actor.to_string(), what);
+    let change = FlagChange::of(design, &context.identity.actor.to_string(), action);
     change
         .iter()
-        .try_for_each(|_| asked.identity.check(FLAGS))?;
-    let is_approved = asked.identity.check(Scope::ADMIN).is_ok();
+        .try_for_each(|_| context.identity.check(FLAGS))?;
+    let is_approved = context.identity.check(Scope::ADMIN).is_ok();
     Ok(change.map(|change| FlagChange {
         rules,
         is_approved,
@@ -236,7 +242,7 @@ pub(super) fn giving(
 
 async fn apply(context: RequestContext<'_>, request: ApplyRequest) -> HandlerResult<Experiment> {
     let (_, (experiment, is_replay)) = save(&context, request).await?;
-    Ok(Answer::from(experiment).replayed(is_replay))
+    Ok(TypedResponse::from(experiment).replayed(is_replay))
 }
 
 async fn apply_draft(
@@ -248,7 +254,7 @@ async fn apply_draft(
 }
 
 async fn save(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     request: ApplyRequest,
 ) -> Result<(Design, (Experiment, bool)), Problem> {
     let design = Design::read(&request.plan.0).map_err(Problem::bad_request)?;
@@ -264,8 +270,8 @@ async fn save(
     }
     if design.has_queries() {
         // The queries run with the node's own permissions.
-        asked.identity.check(Scope::ADMIN)?;
-        experiments_handle(asked.parts)
+        context.identity.check(Scope::ADMIN)?;
+        experiments_handle(context.parts)
             .check_queries(&design)
             .await?;
     }
@@ -275,20 +281,20 @@ async fn save(
         } else {
             ramps::SINCE
         };
-        let required = asked.backend.tables.require(version).await;
-        required.map_err(|error| asked.backend.not_carried_out(error))?;
+        let required = context.backend.tables.require(version).await;
+        required.map_err(|error| context.backend.not_applied(error))?;
     }
     let plan = design.definition();
     // With its defaults filled in, the plan may exceed the size limit.
     Design::read(&plan).map_err(Problem::bad_request)?;
-    let author = asked.identity.actor.to_string();
-    let saved = propose(asked, design.plan.id.clone(), Order::Put { plan, author }).await?;
+    let author = context.identity.actor.to_string();
+    let saved = propose(context, design.plan.id.clone(), Order::Put { plan, author }).await?;
     Ok((design, saved))
 }
 
 async fn start(context: RequestContext<'_>, Named { id }: Named) -> HandlerResult<Experiment> {
     let (_, (experiment, is_replay)) = begin(&context, StartRequest { id, replaces: None }).await?;
-    Ok(Answer::from(experiment).replayed(is_replay))
+    Ok(TypedResponse::from(experiment).replayed(is_replay))
 }
 
 async fn start_on_rules(
@@ -310,7 +316,7 @@ async fn begin(
     let running = context
         .backend
         .read_tables(Consistency::Stale, Record::running);
-    let place = Place::among(&design, &running.await?);
+    let allocation = Allocation::among(&design, &running.await?);
 
     // Check the permission first, because an error about the flag shows its rules.
     let mut flags = giving(context, &design, "starts", Vec::new())?;
@@ -318,7 +324,7 @@ async fn begin(
     let states = handle.flag_states(&design).await?;
     match (&mut flags, record.started, record.stopped) {
         (Some(change), None, _) => {
-            change.rules = states.starting_rules(&named, place.first_slot)?
+            change.rules = states.starting_rules(&named, allocation.first_slot)?
         }
         (Some(_), Some(_), None) => states.check_unchanged(&named)?,
         _ => {}
@@ -326,7 +332,7 @@ async fn begin(
 
     let order = Order::Start {
         plan: record.plan,
-        place,
+        place: allocation,
         flags,
     };
     let started = propose(context, id, order).await?;
@@ -334,12 +340,12 @@ async fn begin(
 }
 
 async fn stop(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     StopRequest { id, reason }: StopRequest,
-) -> Result<Answer<Experiment>, Problem> {
+) -> Result<TypedResponse<Experiment>, Problem> {
     let (design, actor) = (
-        lookup::started(asked.backend, &id).await?.design(None)?,
-        asked.identity.actor.to_string(),
+        lookup::started(context.backend, &id).await?.design(None)?,
+        context.identity.actor.to_string(),
     );
     let reason = reason.unwrap_or_else(|| "manual stop".to_owned());
     if reason.len() > MAX_REASON_BYTES {
@@ -349,7 +355,7 @@ async fn stop(
     }
     let flags = FlagChange::of(&design, &actor, "is stopped");
     carry(
-        &asked,
+        &context,
         id,
         Order::Stop {
             reason,
@@ -377,18 +383,18 @@ async fn ship(
 }
 
 async fn ship_on_rules(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     ShipRulesRequest {
         id,
         variant,
         replaces,
     }: ShipRulesRequest,
 ) -> HandlerResult<Experiment> {
-    let handle = experiments_handle(asked.parts);
-    let record = lookup::started(asked.backend, &id).await?;
+    let handle = experiments_handle(context.parts);
+    let record = lookup::started(context.backend, &id).await?;
     let design = record.design(None)?;
 
-    let mut flags = giving(&asked, &design, &format!("ships {variant}"), Vec::new())?;
+    let mut flags = giving(&context, &design, &format!("ships {variant}"), Vec::new())?;
     let named = handle.named_rules(&design, replaces.as_deref()).await?;
     // Shipping the same variant again changes nothing, however the flag has changed since.
     if record.shipped.as_ref() != Some(&variant) {
@@ -405,14 +411,14 @@ async fn ship_on_rules(
         is_automatic: false,
         flags,
     };
-    carry(&asked, id, order).await
+    carry(&context, id, order).await
 }
 
 async fn delete(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     Named { id }: Named,
-) -> Result<Answer<Experiment>, Problem> {
-    carry(&asked, id, Order::Delete).await
+) -> Result<TypedResponse<Experiment>, Problem> {
+    carry(&context, id, Order::Delete).await
 }
 
 /// Describes a mutating operation that returns the experiment.
@@ -422,7 +428,7 @@ pub(super) const fn changing<T: Typed>(
     summary: &'static str,
 ) -> Operation {
     let reply = Reply::json::<T::Reply>("The experiment.");
-    Operation::change::<T>(method, id, WRITES, summary, reply).refusing(OF_CHANGES)
+    Operation::change::<T>(method, id, WRITES, summary, reply).with_errors(OF_CHANGES)
 }
 
 operations! {
@@ -432,7 +438,7 @@ operations! {
 
     Delete: Named => Experiment, at "/v1/experiments/{id}", by delete,
         changing::<Self>(Method::DELETE, "experimentsDelete", "Delete a draft").verb("delete", &[]),
-        show: |one| format!("deleted draft `{}`\n", one.id);
+        show: |experiment| format!("deleted draft `{}`\n", experiment.id);
 
     Start: Named => Experiment, at "/v1/experiments/{id}/start", by start,
         changing::<Self>(Method::POST, "experimentsStart", "Freeze the plan and start assigning variants through its flags").verb("start", &[]),
@@ -469,7 +475,7 @@ operations! {
             "Show an experiment and its plan",
             "The experiment.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("show", &[]),
         show: show_get;
 
@@ -481,14 +487,14 @@ operations! {
             "List experiments",
             "A page of experiments, ordered by ID.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("list", &[]),
         header: "ID\tSTATE\tSTARTED\tSTOPPED\tSHIPPED",
         show: show_list;
 }
 
-async fn get(asked: RequestContext<'_>, request: Named) -> HandlerResult<Experiment> {
-    Ok(lookup::record(asked.backend, &request.id)
+async fn get(context: RequestContext<'_>, request: Named) -> HandlerResult<Experiment> {
+    Ok(lookup::record(context.backend, &request.id)
         .await?
         .view()?
         .into())
@@ -509,7 +515,10 @@ impl Position for After {
     const LIST: u8 = 27;
 }
 
-async fn list(asked: RequestContext<'_>, request: ListRequest) -> HandlerResult<Page<Experiment>> {
+async fn list(
+    context: RequestContext<'_>,
+    request: ListRequest,
+) -> HandlerResult<Page<Experiment>> {
     let read = |tables: holdfast_tables::Reader<'_>, after: Option<After>, limit| {
         Record::page(
             tables,
@@ -517,10 +526,10 @@ async fn list(asked: RequestContext<'_>, request: ListRequest) -> HandlerResult<
             limit,
         )
     };
-    let (records, next) = asked
+    let (records, next) = context
         .list(&request, PAGE, read, |record| After(record.id.clone()))
         .await?;
-    Ok(Page::answer((
+    Ok(Page::response((
         records
             .into_iter()
             .map(Record::view)

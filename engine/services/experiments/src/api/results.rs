@@ -42,13 +42,13 @@ pub struct Assigned {
 
 /// Sets an attribute, whose name may be a dotted path.
 fn set(context: &mut Value, attribute: &str, text: String) {
-    let place = attribute.split('.').fold(context, |within, name| {
+    let slot = attribute.split('.').fold(context, |within, name| {
         if !within.is_object() {
             *within = Map::new().into();
         }
         &mut within[name]
     });
-    *place = text.into();
+    *slot = text.into();
 }
 
 operations! {
@@ -60,24 +60,24 @@ operations! {
             "Show a unit's variant without recording an exposure",
             "The variant.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("assign", &[("unit", "")]),
         show: show_assign;
 
     /// Analyses an experiment.
     GetReport: Named => Report, at "/v1/experiments/{id}/report", by get_report,
         Operation::read::<Self>("experimentsReport", READS, "Analyse an experiment", "The report.")
-            .refusing(OF_READS);
+            .with_errors(OF_READS);
 }
 
-async fn assign(asked: RequestContext<'_>, request: AssignRequest) -> HandlerResult<Assigned> {
-    let given =
+async fn assign(ctx: RequestContext<'_>, request: AssignRequest) -> HandlerResult<Assigned> {
+    let parsed =
         serde_json::from_str::<Map<String, Value>>(request.context.as_deref().unwrap_or("{}"));
-    let mut context = given
+    let mut context = parsed
         .map_err(|error| Problem::bad_request(format!("context: must be a JSON object: {error}")))?
         .into();
-    let record = lookup::started(asked.backend, &request.id).await?;
-    let handle = experiments_handle(asked.parts);
+    let record = lookup::started(ctx.backend, &request.id).await?;
+    let handle = experiments_handle(ctx.parts);
     let design = handle.current_design(&record).await?;
     if design.changes_weights() {
         return Err(Problem::new(
@@ -111,7 +111,7 @@ async fn assign(asked: RequestContext<'_>, request: AssignRequest) -> HandlerRes
     }
     .assigner();
     let assigned = assigner
-        .map_err(|why| Problem::new(P::Internal, why))?
+        .map_err(|reason| Problem::new(P::Internal, reason))?
         .assign(&context);
     Ok(Assigned {
         reason: assigned.as_ref().err().map(ToString::to_string),
@@ -130,8 +130,8 @@ fn show_assign(reply: &Assigned) -> String {
     }
 }
 
-async fn get_report(asked: RequestContext<'_>, request: Named) -> HandlerResult<Report> {
-    Ok(report(experiments_handle(asked.parts), &request.id)
+async fn get_report(context: RequestContext<'_>, request: Named) -> HandlerResult<Report> {
+    Ok(report(experiments_handle(context.parts), &request.id)
         .await?
         .into())
 }

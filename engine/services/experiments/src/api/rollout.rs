@@ -5,7 +5,9 @@ use super::{
     plans::{WithEnrolment, changing, giving},
 };
 use crate::{Ramps, Refresh, lookup, record::Record};
-use holdfast_api::{Answer, HandlerResult, Problem, RequestContext, operations, table::Operation};
+use holdfast_api::{
+    HandlerResult, Problem, RequestContext, TypedResponse, operations, table::Operation,
+};
 use holdfast_experiment::{Share, events::format_time, plan::Role};
 use http::Method;
 use schemars::JsonSchema;
@@ -71,7 +73,7 @@ operations! {
     /// Returns an experiment with its phases.
     GetRollout: Named => Rollout, at Get::PATH, by get,
         Operation::read::<Self>("experimentsGet", super::READS, "Show an experiment with its phases and its plan", "The experiment.")
-            .refusing(super::OF_READS).verb("show", &[]),
+            .with_errors(super::OF_READS).verb("show", &[]),
         show: |reply| format!("{}{:#}\n", summary(reply), reply.definition);
 
     /// Raises the traffic.
@@ -176,5 +178,5 @@ async fn ramp(
             refresh().await;
         }
     }
-    Ok(Answer::from(view(&context, record).await?).replayed(first.is_some()))
+    Ok(TypedResponse::from(view(&context, record).await?).replayed(first.is_some()))
 }

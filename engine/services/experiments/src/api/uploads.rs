@@ -10,8 +10,8 @@ use holdfast_api::{
     Problem, ProblemKind as P, Query, ReplyBody,
     call::json_reply,
     table::{
-        Access, BodyLimit, Call, Content, Effect, Head, Kind, Operation, Parameter, Path, Place,
-        Reply, RequestBody,
+        Access, BodyLimit, Call, Content, Effect, Head, Kind, Operation, Parameter,
+        ParameterLocation, Path, Reply, RequestBody,
     },
 };
 use holdfast_experiment::events::{Fault, Options, Summary};
@@ -128,7 +128,7 @@ pub(super) const PATHS: &[Path] = &[
         label: "experiments",
         parameters: &[Parameter {
             name: "id",
-            place: Place::Path,
+            place: ParameterLocation::Path,
             kind: Kind::Text,
             about: "The experiment ID.",
         }],
@@ -137,11 +137,11 @@ pub(super) const PATHS: &[Path] = &[
 ];
 
 fn options(mut query: Query, handle: &ExperimentsHandle) -> Result<FileOptions, Problem> {
-    let mut given = Map::new();
+    let mut settings = Map::new();
     for name in ["time_zone", "on_error"] {
-        given.extend(query.text(name)?.map(|text| (name.to_owned(), text.into())));
+        settings.extend(query.text(name)?.map(|text| (name.to_owned(), text.into())));
     }
-    let events: Options = serde_json::from_value(Value::Object(given))
+    let events: Options = serde_json::from_value(Value::Object(settings))
         .map_err(|error| Problem::bad_request(error.to_string()))?;
     let table = holdfast_tabular::Options::parse(|name| query.text(name), Problem::bad_request)?;
     events
@@ -153,7 +153,7 @@ fn options(mut query: Query, handle: &ExperimentsHandle) -> Result<FileOptions, 
     query.finish().map(|()| FileOptions { events, table })
 }
 
-fn refused(fault: Fault) -> Problem {
+fn to_problem(fault: Fault) -> Problem {
     let problem = Problem::bad_request(format!("nothing was stored: {fault}"));
     match fault.line {
         Some(line) => problem.with("line", line),
@@ -189,15 +189,15 @@ async fn keep(
     handle: &ExperimentsHandle,
     (batches, summary): (Batches, Summary),
 ) -> Result<Response<ReplyBody>, Problem> {
-    let pieces: Vec<_> = batches
+    let chunks: Vec<_> = batches
         .into_iter()
-        .flat_map(|(table, rows)| rows.0.into_iter().map(move |piece| (table, piece)))
+        .flat_map(|(table, rows)| rows.0.into_iter().map(move |chunk| (table, chunk)))
         .collect();
-    for (number, (table, piece)) in pieces.into_iter().enumerate() {
+    for (number, (table, chunk)) in chunks.into_iter().enumerate() {
         let store = |csv: Vec<u8>| async move { handle.append(table, &csv).await };
         handle
             .uploads
-            .append(table, piece, store)
+            .append(table, chunk, store)
             .await
             .map_err(|problem| match number {
                 0 => problem,
@@ -225,7 +225,7 @@ async fn events(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         .backend
         .host
         .blocking(move |_| intake::of_events(file.as_ref(), &options, mutant));
-    keep(handle, read.await.map_err(refused)?).await
+    keep(handle, read.await.map_err(to_problem)?).await
 }
 
 async fn exposures(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
@@ -239,7 +239,7 @@ async fn exposures(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
             let (file, options) = (file.clone(), options.clone());
             host.blocking(move |_| intake::experiments(file.as_ref(), &options))
                 .await
-                .map_err(refused)?
+                .map_err(to_problem)?
         }
     };
     let mut designs = BTreeMap::new();
@@ -257,5 +257,5 @@ async fn exposures(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let read = host.blocking(move |_| {
         intake::of_exposures(file.as_ref(), &options, only.as_deref(), &designs)
     });
-    keep(handle, read.await.map_err(refused)?).await
+    keep(handle, read.await.map_err(to_problem)?).await
 }

@@ -1,7 +1,7 @@
 //! The commands and their effect on the tables. A command carries precomputed rules, so that all versions apply it
 //! identically.
 
-use crate::record::{Place, Record, unknown, unstarted};
+use crate::record::{Allocation, Record, unknown, unstarted};
 use holdfast_experiment::{Design, Mutant, SLOTS};
 use holdfast_planted::planted;
 use holdfast_tables::{
@@ -116,7 +116,7 @@ pub enum Order {
     /// Starts the experiment, if its plan is unchanged.
     Start {
         plan: String,
-        place: Place,
+        place: Allocation,
         flags: Option<FlagChange>,
     },
     /// Stops the experiment. One that is already stopped changes only if a user ships a variant.
@@ -157,12 +157,12 @@ pub(crate) fn of_flags(fault: Fault<String>) -> Fault<ExperimentsError> {
 impl FlagChange {
     /// Returns a change without rules, if the design has flags.
     #[doc(hidden)]
-    pub fn of(design: &Design, author: &str, what: &str) -> Option<FlagChange> {
+    pub fn of(design: &Design, author: &str, action: &str) -> Option<FlagChange> {
         design.has_flags().then(|| FlagChange {
             set: design.set().to_owned(),
             holder: design.plan.id.clone(),
             author: author.to_owned(),
-            note: format!("experiment {} {what}", design.plan.id),
+            note: format!("experiment {} {action}", design.plan.id),
             is_approved: true,
             rules: Vec::new(),
         })
@@ -178,7 +178,7 @@ impl Experiments {
         &self,
         change: &mut Change<'_>,
         record: &Record,
-        place: &Place,
+        allocation: &Allocation,
         flags: Option<&FlagChange>,
     ) -> Result<(), Fault<ExperimentsError>> {
         let running = Record::running(**change)?;
@@ -187,15 +187,17 @@ impl Experiments {
                 "the limit of {MAX_RUNNING} running experiments is reached: stop one first"
             )));
         }
-        if let Some(words) = running.iter().find_map(|other| place.clash(other)) {
+        if let Some(words) = running.iter().find_map(|other| allocation.clash(other)) {
             return Err(conflict(words));
         }
-        if running.iter().any(|other| place.overlaps(&other.place))
+        if running
+            .iter()
+            .any(|other| allocation.overlaps(&other.place))
             && !planted!(self.mutant, SlotsOverlap)
         {
             let others = running
                 .iter()
-                .filter(|other| other.place.layer == place.layer);
+                .filter(|other| other.place.layer == allocation.layer);
             let shares: Vec<String> = others
                 .map(|other| {
                     format!(
@@ -205,7 +207,7 @@ impl Experiments {
                     )
                 })
                 .collect();
-            let layer = place.layer.as_deref().unwrap_or_default();
+            let layer = allocation.layer.as_deref().unwrap_or_default();
             return Err(conflict(format!(
                 "layer `{layer}` has no contiguous free range large enough for this `traffic`: {}",
                 shares.join(", ")
@@ -216,16 +218,16 @@ impl Experiments {
             let terms = format!(
                 "{} {} {}",
                 now(change) / 1_000_000 * 1_000_000,
-                place.first_slot,
+                allocation.first_slot,
                 record.plan
             );
             self.flags.hold(change, flags, &terms).map_err(of_flags)?;
         }
-        let (holdout, share) = place.holdout.clone().unzip();
+        let (holdout, share) = allocation.holdout.clone().unzip();
         change.execute(
             "UPDATE experiments SET started_at = ?2, layer = ?3, first_slot = ?4, slots = ?5, drawn_by = ?6, holdout = ?7, holdout_share = ?8
              WHERE id = ?1",
-            params![record.id, now(change) / 1_000_000 * 1_000_000, place.layer, place.first_slot, place.slots, place.drawn_by, holdout, share],
+            params![record.id, now(change) / 1_000_000 * 1_000_000, allocation.layer, allocation.first_slot, allocation.slots, allocation.drawn_by, holdout, share],
         )?;
         Ok(())
     }
@@ -285,9 +287,14 @@ impl Service for Experiments {
                     "the plan of `{id}` was modified concurrently: review it and start the experiment again"
                 )));
             }
-            (Order::Start { place, flags, .. }, Some(record)) => {
-                self.start(change, record, &place, flags.as_ref())?
-            }
+            (
+                Order::Start {
+                    place: allocation,
+                    flags,
+                    ..
+                },
+                Some(record),
+            ) => self.start(change, record, &allocation, flags.as_ref())?,
             (Order::Stop { .. }, _) if !is_started => return Err(conflict(unstarted(&id))),
             (
                 Order::Stop {

@@ -3,7 +3,7 @@
 use crate::{
     FlagChange, FlagTables,
     apply::{ExperimentsError, conflict, now, of_flags},
-    record::{Place, Record, unknown},
+    record::{Allocation, Record, unknown},
 };
 use holdfast_tables::{Change, Fault, Migration, Reader, Schema, Service, SqlError, params};
 use serde::{Deserialize, Serialize};
@@ -87,13 +87,13 @@ impl Service for Ramps {
             _ => {}
         }
 
-        let place = Place {
+        let allocation = Allocation {
             slots: raise.slots.max(record.place.slots),
             ..record.place.clone()
         };
         if let Some(other) = Record::running(**change)?
             .iter()
-            .find(|other| other.id != *id && place.overlaps(&other.place))
+            .find(|other| other.id != *id && allocation.overlaps(&other.place))
         {
             return Err(conflict(format!(
                 "experiment `{}` has the next slots of the layer",
@@ -101,7 +101,7 @@ impl Service for Ramps {
             )));
         }
         if let Some(flags) = &raise.flags {
-            let terms = format!("{started} {} {}", place.first_slot, raise.plan);
+            let terms = format!("{started} {} {}", allocation.first_slot, raise.plan);
             self.flags
                 .replace(
                     change,
@@ -113,7 +113,7 @@ impl Service for Ramps {
         }
         change.execute(
             "UPDATE experiments SET slots = ?2 WHERE id = ?1",
-            params![id, place.slots],
+            params![id, allocation.slots],
         )?;
         // Exposures are truncated to whole seconds.
         let time = now(change) / 1_000_000 * 1_000_000;

@@ -52,14 +52,14 @@ pub struct Record {
     pub author: String,
     pub started: Option<i64>,
     pub stopped: Option<i64>,
-    pub place: Place,
+    pub place: Allocation,
     pub reason: Option<String>,
     pub shipped: Option<String>,
 }
 
 /// A running experiment's allocation of the layer and holdout that it shares with others.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Place {
+pub struct Allocation {
     pub layer: Option<String>,
     pub first_slot: u32,
     pub slots: u32,
@@ -102,7 +102,7 @@ impl Record {
             author: row.get(2)?,
             started: row.get(3)?,
             stopped: row.get(4)?,
-            place: Place {
+            place: Allocation {
                 layer: row.get(5)?,
                 first_slot: row.get(6)?,
                 slots: row.get(7)?,
@@ -176,11 +176,11 @@ pub fn unstarted(id: &str) -> String {
     )
 }
 
-impl Place {
+impl Allocation {
     /// Finds the first free slots for a design among the running experiments. If there are none, the result overlaps
     /// another experiment.
-    pub fn among(design: &Design, running: &[Record]) -> Place {
-        let mut place = Place {
+    pub fn among(design: &Design, running: &[Record]) -> Allocation {
+        let mut allocation = Allocation {
             layer: design.plan.layer.clone(),
             first_slot: 0,
             slots: design.reserved_slots(),
@@ -191,21 +191,22 @@ impl Place {
                 .as_ref()
                 .map(|holdout| (holdout.name.clone(), holdout.share.0)),
         };
-        let mut others: Vec<&Place> = running.iter().map(|other| &other.place).collect();
+        let mut others: Vec<&Allocation> = running.iter().map(|other| &other.place).collect();
         others.sort_by_key(|other| other.first_slot);
         for other in others {
-            if place.overlaps(other) && !planted!(design.mutant, SlotsOverlap) {
-                place.first_slot = (other.first_slot + other.slots).min(SLOTS - place.slots);
+            if allocation.overlaps(other) && !planted!(design.mutant, SlotsOverlap) {
+                allocation.first_slot =
+                    (other.first_slot + other.slots).min(SLOTS - allocation.slots);
             }
         }
-        place
+        allocation
     }
 
-    fn shares_layer(&self, other: &Place) -> bool {
+    fn shares_layer(&self, other: &Allocation) -> bool {
         self.layer.is_some() && self.layer == other.layer
     }
 
-    pub fn overlaps(&self, other: &Place) -> bool {
+    pub fn overlaps(&self, other: &Allocation) -> bool {
         self.shares_layer(other)
             && self.first_slot < other.first_slot + other.slots
             && other.first_slot < self.first_slot + self.slots

@@ -95,13 +95,13 @@ impl Filter {
             .attributes()
             .filter_map(|name| Some((name, find(name)?)))
         {
-            let place = name.split('.').fold(&mut context, |outer, part| {
+            let slot = name.split('.').fold(&mut context, |outer, part| {
                 if !outer.is_object() {
                     *outer = json!({});
                 }
                 &mut outer[part]
             });
-            *place = self.types.value(name, &text);
+            *slot = self.types.value(name, &text);
         }
         self.set.evaluate("filter", &context, 0).variant.is_some()
     }

@@ -150,8 +150,8 @@ impl FlagSet {
                 is_doubt: false,
             }];
         }
-        let whole = match source.read() {
-            Ok(whole) => whole,
+        let root = match source.read() {
+            Ok(root) => root,
             Err(fault) => return vec![fault],
         };
 
@@ -166,8 +166,8 @@ impl FlagSet {
             Format::Unleash => (&UNLEASH, "features"),
             Format::GrowthBook => (&GROWTHBOOK, "features"),
         };
-        audit.visit(whole, "", shape);
-        let flags = Members::of(whole).and_then(|file| Members::of(file.get(list)?));
+        audit.visit(root, "", shape);
+        let flags = Members::of(root).and_then(|file| Members::of(file.get(list)?));
         if let Some(features) = flags.as_ref().filter(|_| self.format == Format::GrowthBook) {
             for (key, feature) in &features.0 {
                 audit.visit(feature, &format!("features.{key}"), &FEATURE);
@@ -175,14 +175,14 @@ impl FlagSet {
         }
 
         if let Some(flag) = too_expensive(self) {
-            let place = flags.and_then(|flags| flags.get(flag.key()));
+            let location = flags.and_then(|flags| flags.get(flag.key()));
             let reason = format!(
                 "evaluation can take more than {MAX_STEPS} steps: combine the values into one `in` list, or split the flag"
             );
             let field = format!("{list}.{}", flag.key());
             audit
                 .faults
-                .push(source.fault(place.unwrap_or(whole), field, reason));
+                .push(source.fault(location.unwrap_or(root), field, reason));
         }
         audit.faults
     }

@@ -46,12 +46,11 @@ impl Salted {
 
     /// Returns the bucket of `unit` among `total` equal buckets.
     pub fn bucket(&self, unit: &str, total: u32) -> u32 {
-        let scaled =
-            |place: u32, places: u64| (u64::from(place) * u64::from(total) / places) as u32;
+        let scaled = |value: u32, range: u64| (u64::from(value) * u64::from(total) / range) as u32;
         match &self.0 {
             State::Murmur3(hash) => scaled(hash.of(unit), 1 << 32),
             State::Unleash(hash) => hash.of(unit) % total.max(1),
-            State::GrowthBook(salt) => scaled(growthbook(salt, unit), GROWTHBOOK_PLACES.into()),
+            State::GrowthBook(salt) => scaled(growthbook(salt, unit), GROWTHBOOK_BUCKETS.into()),
         }
     }
 }
@@ -61,17 +60,17 @@ pub fn bucket(algorithm: Algorithm, salt: &str, unit: &str, total: u32) -> u32 {
     Salted::new(algorithm, salt).bucket(unit, total)
 }
 
-const GROWTHBOOK_PLACES: u32 = 10_000;
+const GROWTHBOOK_BUCKETS: u32 = 10_000;
 
 fn growthbook(salt: &str, unit: &str) -> u32 {
-    fnv(&fnv(&format!("{salt}{unit}")).to_string()) % GROWTHBOOK_PLACES
+    fnv(&fnv(&format!("{salt}{unit}")).to_string()) % GROWTHBOOK_BUCKETS
 }
 
 /// Returns GrowthBook's hash of `unit`, at least 0 and below 1, or `None` for an unknown hash `version`.
-pub(crate) fn growthbook_place(salt: &str, unit: &str, version: u64) -> Option<f64> {
+pub(crate) fn growthbook_hash(salt: &str, unit: &str, version: u64) -> Option<f64> {
     match version {
         1 => Some(f64::from(fnv(&format!("{unit}{salt}")) % 1_000) / 1_000.0),
-        2 => Some(f64::from(growthbook(salt, unit)) / f64::from(GROWTHBOOK_PLACES)),
+        2 => Some(f64::from(growthbook(salt, unit)) / f64::from(GROWTHBOOK_BUCKETS)),
         _ => None,
     }
 }
@@ -175,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn buckets_cover_all_places() {
+    fn buckets_cover_the_full_range() {
         use Algorithm::{GrowthBook, Murmur3, Unleash, UnleashVariants};
         for algorithm in [Murmur3, Unleash, UnleashVariants, GrowthBook] {
             let salted = Salted::new(algorithm, "banner");

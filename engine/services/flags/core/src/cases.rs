@@ -62,17 +62,17 @@ pub(crate) enum Test<'a> {
     Version(Range, Cow<'a, Version>),
 }
 
-type Refused = String;
+type Unsupported = String;
 
 /// Returns the error for a library whose bucketing algorithm differs from the set's.
-pub(crate) fn drawn_otherwise(library: &str) -> Refused {
+pub(crate) fn drawn_otherwise(library: &str) -> Unsupported {
     format!(
         "the flag uses a different bucketing algorithm; set `\"$bucketing\": \"{library}\"` in the file to match this library"
     )
 }
 
 /// Returns the error for a flag that depends on another flag, which the library cannot evaluate.
-pub(crate) fn needs(flag: &str) -> Refused {
+pub(crate) fn needs(flag: &str) -> Unsupported {
     format!("the flag depends on flag `{flag}`")
 }
 
@@ -80,7 +80,7 @@ pub(crate) fn needs(flag: &str) -> Refused {
 ///
 /// # Errors
 /// Returns the reason if the flag can only be evaluated on the server.
-pub(crate) fn cases<'a>(set: &'a FlagSet, flag: &'a Flag) -> Result<Vec<Case<'a>>, Refused> {
+pub(crate) fn cases<'a>(set: &'a FlagSet, flag: &'a Flag) -> Result<Vec<Case<'a>>, Unsupported> {
     let mut reader = Reader {
         set,
         flag,
@@ -104,7 +104,7 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    fn push(&mut self, when: Condition<'a>, then: Then<'a>) -> Result<(), Refused> {
+    fn push(&mut self, when: Condition<'a>, then: Then<'a>) -> Result<(), Unsupported> {
         self.cases.push(Case { when, then });
         match self.cases.len() > MAX_CASES {
             true => Err(format!("the rules have more than {MAX_CASES} cases")),
@@ -113,7 +113,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Adds the cases of a rule that chooses a variant.
-    fn collect(&mut self, node: &'a Node, when: Condition<'a>) -> Result<(), Refused> {
+    fn collect(&mut self, node: &'a Node, when: Condition<'a>) -> Result<(), Unsupported> {
         match node {
             Node::If(branches, otherwise) => {
                 for branch in branches {
@@ -123,7 +123,7 @@ impl<'a> Reader<'a> {
                 }
                 self.collect(otherwise, when)
             }
-            Node::Shared(place) => self.collect(&self.set.shared[*place], when),
+            Node::Shared(index) => self.collect(&self.set.shared[*index], when),
             Node::Split(split) => {
                 let by = match &split.by {
                     None => "targetingKey",
@@ -152,8 +152,8 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn condition(&self, node: &'a Node) -> Result<Condition<'a>, Refused> {
-        let all = |nodes: &'a [Node]| -> Result<Vec<Condition<'a>>, Refused> {
+    fn condition(&self, node: &'a Node) -> Result<Condition<'a>, Unsupported> {
+        let all = |nodes: &'a [Node]| -> Result<Vec<Condition<'a>>, Unsupported> {
             nodes.iter().map(|node| self.condition(node)).collect()
         };
         Ok(match node {
@@ -167,36 +167,37 @@ impl<'a> Reader<'a> {
                 let mut rest = self.condition(otherwise)?;
                 for branch in branches.iter().rev() {
                     let own = self.condition(&branch.condition)?;
-                    let taken = Condition::All(vec![self.condition(&branch.then)?, own.clone()]);
+                    let matched = Condition::All(vec![self.condition(&branch.then)?, own.clone()]);
                     let passed = Condition::All(vec![rest, Condition::Not(Box::new(own))]);
-                    rest = Condition::Any(vec![taken, passed]);
+                    rest = Condition::Any(vec![matched, passed]);
                 }
                 rest
             }
-            Node::Shared(place) => self.condition(&self.set.shared[*place])?,
-            Node::Compare(how, parts) => {
+            Node::Shared(index) => self.condition(&self.set.shared[*index])?,
+            Node::Compare(comparison, parts) => {
                 let pairs = parts.windows(2);
-                let pairs = pairs.map(|pair| compare(*how, &pair[0], &pair[1]));
+                let pairs = pairs.map(|pair| compare(*comparison, &pair[0], &pair[1]));
                 Condition::All(pairs.collect::<Result<_, _>>()?)
             }
             Node::In(parts) => match parts.as_ref() {
-                [Node::Attribute(one), Node::Constants(list)]
+                [Node::Attribute(attribute), Node::Constants(list)]
                     if !list.items().contains(&Value::Null) =>
                 {
-                    test(one, Test::In(list.items().iter().collect()))?
+                    test(attribute, Test::In(list.items().iter().collect()))?
                 }
                 [Node::Attribute(_), Node::List(_) | Node::Constants(_)] => {
                     return Err("a rule uses a computed list".to_owned());
                 }
-                [Node::Value(Value::String(part)), Node::Attribute(whole)] => {
-                    test(whole, Test::Contains(part))?
+                [Node::Value(Value::String(part)), Node::Attribute(haystack)] => {
+                    test(haystack, Test::Contains(part))?
                 }
                 _ => return Err("a rule applies `in` to a computed value".to_owned()),
             },
             Node::Affix(side, parts) => match parts.as_ref() {
-                [Node::Attribute(one), Node::Value(Value::String(affix))] => {
-                    test(one, Test::Affix(*side, affix))?
-                }
+                [
+                    Node::Attribute(attribute),
+                    Node::Value(Value::String(affix)),
+                ] => test(attribute, Test::Affix(*side, affix))?,
                 _ => return Err("a rule compares computed strings".to_owned()),
             },
             Node::Version(versions) => version(versions)?,
@@ -232,7 +233,7 @@ fn shares<'a>(flag: &'a Flag, split: &Split, by: &'a str) -> Option<Shares<'a>> 
 fn chosen<'a>(flag: &'a Flag, node: &Node) -> Option<Option<&'a str>> {
     match node {
         Node::Value(Value::Null) => Some(None),
-        Node::Variant(place) => Some(Some(&flag.variants[*place].0)),
+        Node::Variant(index) => Some(Some(&flag.variants[*index].0)),
         // Shared rules belong to no flag.
         Node::Value(Value::String(name)) => Some(Some(flag.variant(name)?.0)),
         _ => None,
@@ -256,13 +257,17 @@ fn simple(attribute: &Attribute) -> Option<Vec<&str>> {
     }
 }
 
-fn test<'a>(attribute: &'a Attribute, test: Test<'a>) -> Result<Condition<'a>, Refused> {
+fn test<'a>(attribute: &'a Attribute, test: Test<'a>) -> Result<Condition<'a>, Unsupported> {
     let path = simple(attribute).ok_or("an attribute has a computed name or a default value")?;
     Ok(Condition::Test(path.join("."), test))
 }
 
-fn compare<'a>(how: Comparison, one: &'a Node, other: &'a Node) -> Result<Condition<'a>, Refused> {
-    let (attribute, constant, is_turned) = match (one, other) {
+fn compare<'a>(
+    comparison: Comparison,
+    left: &'a Node,
+    other: &'a Node,
+) -> Result<Condition<'a>, Unsupported> {
+    let (attribute, constant, is_turned) = match (left, other) {
         (Node::Attribute(attribute), constant) => (attribute, constant, false),
         (constant, Node::Attribute(attribute)) => (attribute, constant, true),
         (Node::Timestamp, _) | (_, Node::Timestamp) => {
@@ -272,7 +277,7 @@ fn compare<'a>(how: Comparison, one: &'a Node, other: &'a Node) -> Result<Condit
         _ => return Err("a rule compares computed values".to_owned()),
     };
     let constant = value(constant).ok_or("a rule compares computed values")?;
-    let range = match (how, is_turned) {
+    let range = match (comparison, is_turned) {
         (Comparison::Like | Comparison::Same, _) => Range::Same,
         (Comparison::Unlike | Comparison::Different, _) => Range::Other,
         (Comparison::Less, false) | (Comparison::More, true) => Range::Below,
@@ -280,7 +285,7 @@ fn compare<'a>(how: Comparison, one: &'a Node, other: &'a Node) -> Result<Condit
         (Comparison::More, false) | (Comparison::Less, true) => Range::Above,
         (Comparison::AtLeast, false) | (Comparison::AtMost, true) => Range::From,
     };
-    let is_strict = matches!(how, Comparison::Same | Comparison::Different);
+    let is_strict = matches!(comparison, Comparison::Same | Comparison::Different);
     let is_id = Val::from(constant).wide().is_some() && matches!(range, Range::Same);
     let number = constant.as_f64().filter(|_| !is_strict && !is_id);
     match (range, number) {
@@ -290,7 +295,7 @@ fn compare<'a>(how: Comparison, one: &'a Node, other: &'a Node) -> Result<Condit
             } else {
                 Comparison::Like
             };
-            Ok(Condition::Not(Box::new(compare(same, one, other)?)))
+            Ok(Condition::Not(Box::new(compare(same, left, other)?)))
         }
         (range, Some(number)) => test(attribute, Test::Number(range, number)),
         (Range::Same, None) => {
@@ -312,8 +317,8 @@ fn compare<'a>(how: Comparison, one: &'a Node, other: &'a Node) -> Result<Condit
 }
 
 /// Expresses a version comparison with the three operators that all libraries support.
-fn version(versions: &Versions) -> Result<Condition<'_>, Refused> {
-    let (Node::Attribute(attribute), Other::Known(wanted)) = (&versions.one, &versions.other)
+fn version(versions: &Versions) -> Result<Condition<'_>, Unsupported> {
+    let (Node::Attribute(attribute), Other::Known(operand)) = (&versions.left, &versions.other)
     else {
         return Err("a rule compares computed versions".to_owned());
     };
@@ -321,9 +326,9 @@ fn version(versions: &Versions) -> Result<Condition<'_>, Refused> {
         let version = Cow::Owned(version.clone().into_owned());
         test(attribute, Test::Version(range, version))
     };
-    let wanted = Cow::Borrowed(wanted);
+    let operand = Cow::Borrowed(operand);
     let any = |ranges: [Range; 2]| {
-        let parts = ranges.map(|range| is(range, &wanted)).into_iter();
+        let parts = ranges.map(|range| is(range, &operand)).into_iter();
         parts.collect::<Result<_, _>>().map(Condition::Any)
     };
     let between = |first: Version, end: Version| {
@@ -338,7 +343,7 @@ fn version(versions: &Versions) -> Result<Condition<'_>, Refused> {
         let from = Condition::Any(vec![is(Range::Same, &first)?, is(Range::Above, &first)?]);
         Ok(Condition::All(vec![from, is(Range::Below, &lowest(end))?]))
     };
-    let Version { major, minor, .. } = *wanted;
+    let Version { major, minor, .. } = *operand;
     match versions.range {
         Range::UpTo => any([Range::Same, Range::Below]),
         Range::From => any([Range::Same, Range::Above]),
@@ -348,6 +353,6 @@ fn version(versions: &Versions) -> Result<Condition<'_>, Refused> {
             Version::new(major, minor, 0),
             Version::new(major, minor + 1, 0),
         ),
-        range => is(range, &wanted),
+        range => is(range, &operand),
     }
 }

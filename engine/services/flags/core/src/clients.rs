@@ -75,14 +75,14 @@ impl FlagSet {
             (Library::Unleash, Format::Unleash) => {
                 file["version"] = 2.into();
                 strict(&mut file);
-                whole(file)
+                complete(file)
             }
             (Library::GrowthBook, Format::GrowthBook) => {
                 file["status"] = 200.into();
                 if let Some(features) = file["features"].as_object_mut() {
                     features.retain(|key, _| self.get(key).is_some_and(Flag::is_on));
                 }
-                whole(file)
+                complete(file)
             }
             (Library::Unleash, _) => {
                 let (features, left_out) = self.written(unleash::write::feature);
@@ -103,7 +103,7 @@ impl FlagSet {
             (Library::Flagd | Library::FlagdPython, _) => {
                 let mut own = by_name(&mut file);
                 let (_, left_out) = self.written(|set, flag| flagd(set, flag, library));
-                own.retain(|key, _| left_out.iter().all(|one| one.flag != *key));
+                own.retain(|key, _| left_out.iter().all(|omitted| omitted.flag != *key));
                 let rules = own
                     .values_mut()
                     .filter_map(|flag| flag.get_mut("targeting"));
@@ -136,7 +136,7 @@ impl FlagSet {
     }
 }
 
-fn whole(file: Value) -> Given {
+fn complete(file: Value) -> Given {
     Given {
         file,
         left_out: Vec::new(),

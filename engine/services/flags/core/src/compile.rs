@@ -143,14 +143,14 @@ impl<'t> Compiler<'t> {
         &mut self,
         field: &str,
         rules: &'t RawValue,
-        place: impl Fn(&str) -> Option<usize>,
+        index_of: impl Fn(&str) -> Option<usize>,
     ) -> Result<Node, Broken> {
         field.clone_into(&mut self.field);
         if !rules.get().starts_with('{') {
             return Err(self.fault(rules, "must be an object: a rule, or {}"));
         }
         let mut node = self.node(rules)?;
-        if let Some(unknown) = settle(&mut node, &place) {
+        if let Some(unknown) = settle(&mut node, &index_of) {
             let reason = format!("can select `{unknown}`, which is not a variant of the flag");
             self.fault(rules, reason);
             self.faults.last_mut().expect("it was noted").is_doubt = true;
@@ -163,16 +163,16 @@ impl<'t> Compiler<'t> {
     }
 
     /// Records an error and returns its message.
-    fn fault(&mut self, place: &RawValue, reason: impl Into<String>) -> Broken {
-        let fault = self.source.fault(place, self.field.as_str(), reason);
+    fn fault(&mut self, location: &RawValue, reason: impl Into<String>) -> Broken {
+        let fault = self.source.fault(location, self.field.as_str(), reason);
         let message = fault.to_string();
         self.faults.push(fault);
         message
     }
 
     /// Records an error for which flagd evaluates the rule to null.
-    fn nothing(&mut self, place: &RawValue, reason: impl Into<String>) -> Result<Node, Broken> {
-        self.fault(place, reason);
+    fn nothing(&mut self, location: &RawValue, reason: impl Into<String>) -> Result<Node, Broken> {
+        self.fault(location, reason);
         Ok(Node::Value(Value::Null))
     }
 
@@ -235,72 +235,72 @@ impl<'t> Compiler<'t> {
         parts.collect()
     }
 
-    fn operation(&mut self, operator: &str, given: &'t RawValue) -> Result<Node, Broken> {
-        let list = items(given);
+    fn operation(&mut self, operator: &str, raw: &'t RawValue) -> Result<Node, Broken> {
+        let list = items(raw);
         let arguments = match &list {
             Some(list) => list.as_slice(),
-            None => &[given],
+            None => &[raw],
         };
-        let compare = |how| move |parts| Node::Compare(how, parts);
-        let arithmetic = |how| move |parts| Node::Count(how, parts);
+        let compare = |op| move |parts| Node::Compare(op, parts);
+        let arithmetic = |op| move |parts| Node::Count(op, parts);
         match operator {
             "var" => self.attribute(arguments),
             "missing" => Ok(Node::Missing(None, self.parts(arguments)?)),
             "missing_some" => {
-                let [enough, names] = self.exactly(given, arguments)?;
+                let [enough, names] = self.exactly(raw, arguments)?;
                 Ok(Node::Missing(Some(Box::new(enough)), Box::new([names])))
             }
             "if" | "?:" => self.conditions(arguments),
-            "==" => self.at_least(2, given, arguments, compare(Comparison::Like)),
-            "!=" => self.at_least(2, given, arguments, compare(Comparison::Unlike)),
-            "===" => self.at_least(2, given, arguments, compare(Comparison::Same)),
-            "!==" => self.at_least(2, given, arguments, compare(Comparison::Different)),
-            "<" => self.at_least(2, given, arguments, compare(Comparison::Less)),
-            "<=" => self.at_least(2, given, arguments, compare(Comparison::AtMost)),
-            ">" => self.at_least(2, given, arguments, compare(Comparison::More)),
-            ">=" => self.at_least(2, given, arguments, compare(Comparison::AtLeast)),
+            "==" => self.at_least(2, raw, arguments, compare(Comparison::Like)),
+            "!=" => self.at_least(2, raw, arguments, compare(Comparison::Unlike)),
+            "===" => self.at_least(2, raw, arguments, compare(Comparison::Same)),
+            "!==" => self.at_least(2, raw, arguments, compare(Comparison::Different)),
+            "<" => self.at_least(2, raw, arguments, compare(Comparison::Less)),
+            "<=" => self.at_least(2, raw, arguments, compare(Comparison::AtMost)),
+            ">" => self.at_least(2, raw, arguments, compare(Comparison::More)),
+            ">=" => self.at_least(2, raw, arguments, compare(Comparison::AtLeast)),
             "!" | "!!" => {
-                let [inner] = self.exactly(given, arguments)?;
+                let [inner] = self.exactly(raw, arguments)?;
                 let inner = Box::new(inner);
                 Ok(match operator {
                     "!" => Node::Not(inner),
                     _ => Node::Truth(inner),
                 })
             }
-            "and" => self.at_least(1, given, arguments, Node::And),
-            "or" => self.at_least(1, given, arguments, Node::Or),
-            "+" => self.at_least(1, given, arguments, arithmetic(Arithmetic::Add)),
-            "-" => self.at_least(1, given, arguments, arithmetic(Arithmetic::Subtract)),
-            "*" => self.at_least(1, given, arguments, arithmetic(Arithmetic::Multiply)),
-            "/" => self.at_least(2, given, arguments, arithmetic(Arithmetic::Divide)),
-            "%" => self.at_least(2, given, arguments, arithmetic(Arithmetic::Remainder)),
-            "min" => self.at_least(1, given, arguments, arithmetic(Arithmetic::Min)),
-            "max" => self.at_least(1, given, arguments, arithmetic(Arithmetic::Max)),
-            "in" => Ok(Node::In(Box::new(self.exactly(given, arguments)?))),
+            "and" => self.at_least(1, raw, arguments, Node::And),
+            "or" => self.at_least(1, raw, arguments, Node::Or),
+            "+" => self.at_least(1, raw, arguments, arithmetic(Arithmetic::Add)),
+            "-" => self.at_least(1, raw, arguments, arithmetic(Arithmetic::Subtract)),
+            "*" => self.at_least(1, raw, arguments, arithmetic(Arithmetic::Multiply)),
+            "/" => self.at_least(2, raw, arguments, arithmetic(Arithmetic::Divide)),
+            "%" => self.at_least(2, raw, arguments, arithmetic(Arithmetic::Remainder)),
+            "min" => self.at_least(1, raw, arguments, arithmetic(Arithmetic::Min)),
+            "max" => self.at_least(1, raw, arguments, arithmetic(Arithmetic::Max)),
+            "in" => Ok(Node::In(Box::new(self.exactly(raw, arguments)?))),
             "cat" => Ok(Node::Join(self.parts(arguments)?)),
-            "substr" => self.at_least(2, given, arguments, Node::Part),
+            "substr" => self.at_least(2, raw, arguments, Node::Part),
             "merge" => Ok(Node::Merge(self.parts(arguments)?)),
-            "map" => self.each(Pass::Map, given, arguments),
-            "filter" => self.each(Pass::Filter, given, arguments),
-            "all" => self.each(Pass::All, given, arguments),
-            "some" => self.each(Pass::Some, given, arguments),
-            "none" => self.each(Pass::None, given, arguments),
-            "reduce" => Ok(Node::Fold(Box::new(self.exactly(given, arguments)?))),
-            "starts_with" => self.affix(Side::Start, given, arguments),
-            "ends_with" => self.affix(Side::End, given, arguments),
-            "sem_ver" => self.versions(given, arguments),
-            "fractional" => self.split(given, arguments),
-            "variant_of" => self.other_flag(given),
-            "$ref" => match value(given) {
+            "map" => self.iteration(Pass::Map, raw, arguments),
+            "filter" => self.iteration(Pass::Filter, raw, arguments),
+            "all" => self.iteration(Pass::All, raw, arguments),
+            "some" => self.iteration(Pass::Some, raw, arguments),
+            "none" => self.iteration(Pass::None, raw, arguments),
+            "reduce" => Ok(Node::Fold(Box::new(self.exactly(raw, arguments)?))),
+            "starts_with" => self.affix(Side::Start, raw, arguments),
+            "ends_with" => self.affix(Side::End, raw, arguments),
+            "sem_ver" => self.versions(raw, arguments),
+            "fractional" => self.split(raw, arguments),
+            "variant_of" => self.other_flag(raw),
+            "$ref" => match value(raw) {
                 Value::String(name) => match self.refer(&name) {
-                    Ok(place) => Ok(Node::Shared(place)),
+                    Ok(index) => Ok(Node::Shared(index)),
                     // The error was already recorded at the shared rule.
                     Err(fault) if matches!(self.names.get(&name), Some(Shared::Broken(_))) => {
                         Err(fault)
                     }
-                    Err(fault) => Err(self.fault(given, fault)),
+                    Err(fault) => Err(self.fault(raw, fault)),
                 },
-                _ => Err(self.fault(given, "must be the name of a rule in `$evaluators`")),
+                _ => Err(self.fault(raw, "must be the name of a rule in `$evaluators`")),
             },
             unknown => {
                 let plain = |name: &str| name.replace(['_', '-'], "").to_lowercase();
@@ -308,7 +308,7 @@ impl<'t> Compiler<'t> {
                     .iter()
                     .find(|known| plain(known) == plain(unknown));
                 Err(self.fault(
-                    given,
+                    raw,
                     match meant {
                         Some(meant) => format!("unknown operator; did you mean `{meant}`?"),
                         None => "unknown operator".to_owned(),
@@ -320,25 +320,25 @@ impl<'t> Compiler<'t> {
 
     fn at_least(
         &mut self,
-        least: usize,
-        given: &'t RawValue,
+        min: usize,
+        raw: &'t RawValue,
         arguments: &[&'t RawValue],
         make: impl FnOnce(Box<[Node]>) -> Node,
     ) -> Result<Node, Broken> {
-        match arguments.len() < least {
-            true => Err(self.fault(given, format!("requires at least {least} arguments"))),
+        match arguments.len() < min {
+            true => Err(self.fault(raw, format!("requires at least {min} arguments"))),
             false => Ok(make(self.parts(arguments)?)),
         }
     }
 
     fn exactly<const N: usize>(
         &mut self,
-        given: &'t RawValue,
+        raw: &'t RawValue,
         arguments: &[&'t RawValue],
     ) -> Result<[Node; N], Broken> {
         if arguments.len() != N {
             let reason = format!("requires {N} arguments, found {}", arguments.len());
-            return Err(self.fault(given, reason));
+            return Err(self.fault(raw, reason));
         }
         let parts = self.parts(arguments)?.into_vec();
         Ok(parts.try_into().expect("there are so many"))
@@ -389,66 +389,59 @@ impl<'t> Compiler<'t> {
         Ok(Node::If(branches.into(), Box::new(otherwise)))
     }
 
-    fn each(
+    fn iteration(
         &mut self,
         pass: Pass,
-        given: &'t RawValue,
+        raw: &'t RawValue,
         arguments: &[&'t RawValue],
     ) -> Result<Node, Broken> {
-        Ok(Node::Each(pass, Box::new(self.exactly(given, arguments)?)))
+        Ok(Node::Each(pass, Box::new(self.exactly(raw, arguments)?)))
     }
 
     fn affix(
         &mut self,
         side: Side,
-        given: &'t RawValue,
+        raw: &'t RawValue,
         arguments: &[&'t RawValue],
     ) -> Result<Node, Broken> {
         let parts: [Node; 2] = match arguments.len() {
-            2 => self.exactly(given, arguments)?,
-            _ => return self.nothing(given, "requires a string and a prefix or suffix"),
+            2 => self.exactly(raw, arguments)?,
+            _ => return self.nothing(raw, "requires a string and a prefix or suffix"),
         };
         let is_text = |part: &Node| !matches!(part, Node::Value(value) if !value.is_string());
         match parts.iter().all(is_text) {
             true => Ok(Node::Affix(side, Box::new(parts))),
-            false => self.nothing(given, "requires string arguments"),
+            false => self.nothing(raw, "requires string arguments"),
         }
     }
 
-    fn versions(
-        &mut self,
-        given: &'t RawValue,
-        arguments: &[&'t RawValue],
-    ) -> Result<Node, Broken> {
-        let [one, range, other] = arguments else {
-            return self.nothing(given, "requires a version, an operator and another version");
+    fn versions(&mut self, raw: &'t RawValue, arguments: &[&'t RawValue]) -> Result<Node, Broken> {
+        let [left, range, other] = arguments else {
+            return self.nothing(raw, "requires a version, an operator and another version");
         };
         let range = match value(range) {
             Value::String(name) => Range::named(&name),
             _ => None,
         };
         let Some(range) = range else {
-            return self.nothing(
-                given,
-                format!("the supported operators are {}", Range::NAMES),
-            );
+            return self.nothing(raw, format!("the supported operators are {}", Range::NAMES));
         };
-        let (one, other) = (self.part("[0]", one)?, self.part("[2]", other)?);
+        let (left, other) = (self.part("[0]", left)?, self.part("[2]", other)?);
         let known = |node: &Node| match node {
             Node::Value(value) => Some(version::read(&Val::from(value).into_text())),
             _ => None,
         };
-        if known(&one) == Some(None) || known(&other) == Some(None) {
-            return self.nothing(given, "an argument is not a valid version, such as 1.2.3");
+        if known(&left) == Some(None) || known(&other) == Some(None) {
+            return self.nothing(raw, "an argument is not a valid version, such as 1.2.3");
         }
         let other = match known(&other).flatten() {
             Some(version) => Other::Known(version),
             None => Other::Computed(other),
         };
-        Ok(Node::Version(Box::new(Versions { one, range, other })))
+        Ok(Node::Version(Box::new(Versions { left, range, other })))
     }
 
-    fn split(&mut self, given: &'t RawValue, arguments: &[&'t RawValue]) -> Result<Node, Broken> {
+    fn split(&mut self, raw: &'t RawValue, arguments: &[&'t RawValue]) -> Result<Node, Broken> {
         let (by, parts) = match arguments.split_first() {
             Some((first, parts)) if !first.get().starts_with('[') => {
                 (Some(self.part("[0]", first)?), parts)
@@ -456,10 +449,7 @@ impl<'t> Compiler<'t> {
             _ => (None, arguments),
         };
         if parts.is_empty() {
-            return self.nothing(
-                given,
-                "requires variants with weights, such as [\"on\", 10]",
-            );
+            return self.nothing(raw, "requires variants with weights, such as [\"on\", 10]");
         }
         let mut variants = Vec::new();
         let mut weights = Vec::new();
@@ -494,7 +484,7 @@ impl<'t> Compiler<'t> {
             Some(known) => match sum_up(&known) {
                 Some((known, total)) => Weights::Known(known.into(), total),
                 None => {
-                    return self.nothing(given, "the sum of the weights exceeds 2147483647");
+                    return self.nothing(raw, "the sum of the weights exceeds 2147483647");
                 }
             },
         };
@@ -509,27 +499,27 @@ impl<'t> Compiler<'t> {
         })))
     }
 
-    fn other_flag(&mut self, given: &'t RawValue) -> Result<Node, Broken> {
-        let list = items(given);
+    fn other_flag(&mut self, raw: &'t RawValue) -> Result<Node, Broken> {
+        let list = items(raw);
         let name = match list.as_deref() {
             Some([name]) => value(name),
-            _ => value(given),
+            _ => value(raw),
         };
         match name {
             // Shared rules are compiled first, and belong to no flag.
             _ if self.field.starts_with("$evaluators") => Err(self.fault(
-                given,
+                raw,
                 "is allowed only in a flag's rules, not in `$evaluators`",
             )),
             Value::String(name) => {
                 let name: Box<str> = name.into();
                 self.needs.push(Need {
                     flag: name.clone(),
-                    place: self.source.fault(given, self.field.as_str(), ""),
+                    location: self.source.fault(raw, self.field.as_str(), ""),
                 });
                 Ok(Node::VariantOf(name))
             }
-            _ => Err(self.fault(given, "must be the name of a flag")),
+            _ => Err(self.fault(raw, "must be the name of a flag")),
         }
     }
 
@@ -539,11 +529,11 @@ impl<'t> Compiler<'t> {
             None => Err(format!("rule `{name}` not found in `$evaluators`")),
             Some(Shared::Broken(fault)) => Err(fault),
             Some(Shared::Reading) => Err(format!("shared rule `{name}` refers to itself")),
-            Some(Shared::Read(place, height)) => {
+            Some(Shared::Read(index, height)) => {
                 self.deepest = self.deepest.max(self.depth + height);
                 match self.depth + height > MAX_DEPTH {
                     true => Err(too_deep()),
-                    false => Ok(place),
+                    false => Ok(index),
                 }
             }
             Some(Shared::Unread(_)) if self.outer_depth + self.depth > MAX_DEPTH => Err(too_deep()),
@@ -574,7 +564,7 @@ impl<'t> Compiler<'t> {
 }
 
 /// Replaces literal variant names with variant indexes. Returns the first unknown name.
-fn settle(node: &mut Node, place: &impl Fn(&str) -> Option<usize>) -> Option<String> {
+fn settle(node: &mut Node, index_of: &impl Fn(&str) -> Option<usize>) -> Option<String> {
     let name = match node {
         Node::Value(Value::String(name)) => name.clone(),
         Node::Value(Value::Bool(value)) => value.to_string(),
@@ -582,22 +572,22 @@ fn settle(node: &mut Node, place: &impl Fn(&str) -> Option<usize>) -> Option<Str
             let parts = branches.iter_mut().map(|branch| &mut branch.then);
             let mut unknown = parts
                 .chain([&mut **otherwise])
-                .map(|part| settle(part, place));
+                .map(|part| settle(part, index_of));
             return unknown.by_ref().fold(None, Option::or);
         }
         Node::Split(split) => {
-            let mut unknown = split.variants.iter_mut().map(|part| settle(part, place));
+            let mut unknown = split.variants.iter_mut().map(|part| settle(part, index_of));
             return unknown.by_ref().fold(None, Option::or);
         }
         // These evaluate to true or false, which selects the variant of that name.
         Node::Compare(..) | Node::In(_) | Node::Not(_) | Node::Affix(..) | Node::Version(_) => {
-            return place("true").is_none().then(|| "true".to_owned());
+            return index_of("true").is_none().then(|| "true".to_owned());
         }
         _ => return None,
     };
-    match place(&name) {
-        Some(place) => {
-            *node = Node::Variant(place);
+    match index_of(&name) {
+        Some(index_of) => {
+            *node = Node::Variant(index_of);
             None
         }
         None => Some(name),

@@ -1,7 +1,7 @@
 //! Detects flags that would exceed the evaluation step limit, before they are applied.
 
 use crate::{
-    Answer, Flag, FlagSet,
+    Flag, FlagEvaluation, FlagSet,
     logic::{ITEMS_PER_STEP, MAX_STEPS, Name, Node, Other, Pass, Weights},
     set::Rules,
 };
@@ -40,7 +40,9 @@ pub(crate) fn too_expensive(set: &FlagSet) -> Option<&Flag> {
 
     set.flags().find(|flag| match &flag.rules {
         // A user without attributes matches no rule, and so passes through all of them.
-        Rules::GrowthBook(feature) => feature.evaluate(set, flag, &json!({})) == Answer::too_long(),
+        Rules::GrowthBook(feature) => {
+            feature.evaluate(set, flag, &json!({})) == FlagEvaluation::too_long()
+        }
         _ => estimator.flag(&flag.key) > u64::from(MAX_STEPS),
     })
 }
@@ -74,7 +76,7 @@ impl<'s> Estimator<'s> {
     }
 
     /// Returns the steps needed to evaluate `rule` for each item of `list`, and the number of items.
-    fn each(&mut self, list: &'s Node, rule: &'s Node) -> (u64, u64) {
+    fn iteration(&mut self, list: &'s Node, rule: &'s Node) -> (u64, u64) {
         let list = self.cost(list);
         let passes = list.items * self.cost(rule).steps;
         (
@@ -114,15 +116,15 @@ impl<'s> Estimator<'s> {
                     items,
                 )
             }),
-            Node::Each(Pass::Map | Pass::Filter, parts) => self.each(&parts[0], &parts[1]),
-            Node::Each(_, parts) => (self.each(&parts[0], &parts[1]).0, 1),
+            Node::Each(Pass::Map | Pass::Filter, parts) => self.iteration(&parts[0], &parts[1]),
+            Node::Each(_, parts) => (self.iteration(&parts[0], &parts[1]).0, 1),
             Node::Fold(parts) => (
-                self.each(&parts[0], &parts[1]).0 + self.cost(&parts[2]).steps,
+                self.iteration(&parts[0], &parts[1]).0 + self.cost(&parts[2]).steps,
                 1,
             ),
             Node::Version(versions) => match &versions.other {
-                Other::Known(_) => (self.sum([&versions.one]), 1),
-                Other::Computed(other) => (self.sum([&versions.one, other]), 1),
+                Other::Known(_) => (self.sum([&versions.left]), 1),
+                Other::Computed(other) => (self.sum([&versions.left, other]), 1),
             },
             Node::Split(split) => {
                 let weights = match &split.weights {

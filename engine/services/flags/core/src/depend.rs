@@ -11,7 +11,7 @@ pub(crate) const MAX_CHAIN: usize = 20;
 pub(crate) struct Need {
     pub flag: Box<str>,
     /// The location of the reference, as an error with an empty reason.
-    pub place: Fault,
+    pub location: Fault,
 }
 
 /// Returns an error for each flag with a missing or circular dependency, and marks its rules as invalid.
@@ -44,7 +44,7 @@ pub(crate) fn check(flags: &mut [Flag]) -> Vec<Fault> {
         };
         let fault = Fault {
             reason,
-            ..need.place.clone()
+            ..need.location.clone()
         };
         flag.rules = Rules::Broken(fault.to_string());
         faults.push(fault);

@@ -1,4 +1,4 @@
-use crate::{Answer, Flag, FlagSet};
+use crate::{Flag, FlagEvaluation, FlagSet};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,9 +33,9 @@ pub fn difference(old: &FlagSet, new: &FlagSet, contexts: &[Value], time: u64) -
     for key in keys {
         let (was, is) = (old.get(key), new.get(key));
         let is_same_text = was.map(|flag| &flag.source) == is.map(|flag| &flag.source);
-        let is_alone = is.is_none_or(|flag| flag.needs.is_empty());
+        let is_independent = is.is_none_or(|flag| flag.needs.is_empty());
         let is_same_rest = old.shared_source == new.shared_source && old.algorithm == new.algorithm;
-        if is_same_text && is_alone && is_same_rest {
+        if is_same_text && is_independent && is_same_rest {
             continue;
         }
         // Results are not compared for added or removed flags.
@@ -51,7 +51,10 @@ pub fn difference(old: &FlagSet, new: &FlagSet, contexts: &[Value], time: u64) -
                 new.evaluate(key, context, time),
             );
             if (from.value, from.variant) != (to.value, to.variant) {
-                moves.entry((told(&from), told(&to))).or_default().push(at);
+                moves
+                    .entry((describe(&from), describe(&to)))
+                    .or_default()
+                    .push(at);
             }
         }
         if is_same_text && moves.is_empty() {
@@ -70,10 +73,10 @@ pub fn difference(old: &FlagSet, new: &FlagSet, contexts: &[Value], time: u64) -
     all
 }
 
-fn told(answer: &Answer<'_>) -> String {
-    match (answer.variant, &answer.error) {
+fn describe(evaluation: &FlagEvaluation<'_>) -> String {
+    match (evaluation.variant, &evaluation.error) {
         (Some(variant), _) => variant.to_owned(),
         (None, Some((code, _))) => code.as_str().to_owned(),
-        (None, None) => answer.reason.as_str().to_owned(),
+        (None, None) => evaluation.reason.as_str().to_owned(),
     }
 }

@@ -10,12 +10,12 @@ use serde_json::{Value, json, value::RawValue};
 /// Fails if the text is not a valid flag file or the flag is not found.
 pub fn switch(text: &str, key: &str, is_on: bool) -> Result<String, Fault> {
     let source = Source(text.trim_start_matches('\u{feff}'));
-    let whole = source.read()?;
-    let Some((flag, members)) = Members::of(whole).and_then(|all| find(&all, key)) else {
-        return Err(source.fault(whole, key, "flag not found"));
+    let root = source.read()?;
+    let Some((flag, members)) = Members::of(root).and_then(|all| find(&all, key)) else {
+        return Err(source.fault(root, key, "flag not found"));
     };
     let (member, state) = match (
-        Members::of(whole).is_some_and(|all| all.get("flags").is_some()),
+        Members::of(root).is_some_and(|all| all.get("flags").is_some()),
         is_on,
     ) {
         (true, true) => ("state", "\"ENABLED\""),
@@ -113,17 +113,17 @@ pub fn set_percentage(
     splits(&mut rules, &mut found);
     match &mut found[..] {
         [] => {
-            let place = fall_through(&mut rules);
-            let is_empty = place.is_null() || *place == json!({});
+            let slot = fall_through(&mut rules);
+            let is_empty = slot.is_null() || *slot == json!({});
             let other = if is_empty {
                 &flag["defaultVariant"]
             } else {
-                &*place
+                &*slot
             };
             let other = other.as_str().filter(|other| *other != variant);
             let other =
                 other.ok_or("the users whom no rule names must now get one other variant")?;
-            *place = json!({"fractional": [[variant, percent], [other, rest]]});
+            *slot = json!({"fractional": [[variant, percent], [other, rest]]});
         }
         [operands] => {
             let mut parts: Vec<&mut Value> =

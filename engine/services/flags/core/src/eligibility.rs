@@ -183,9 +183,13 @@ impl Eligibility {
             return true;
         }
 
-        let alone = json!({"flags": {&self.flag: {"variants": {"unused": true}}}}).to_string();
+        let standalone = json!({"flags": {&self.flag: {"variants": {"unused": true}}}}).to_string();
         let rules = json!({"if": [{"and": operands}, null, null]});
-        let file = retarget(self.file.as_ref().unwrap_or(&alone), &self.flag, &rules);
+        let file = retarget(
+            self.file.as_ref().unwrap_or(&standalone),
+            &self.flag,
+            &rules,
+        );
         let set = file.and_then(|file| FlagSet::read(&file).ok());
         set.is_some_and(|(set, _)| {
             let flag = set.get(&self.flag);
@@ -216,19 +220,19 @@ pub fn is_adopted(shipped: &Value, new: &Value, default: Option<&str>) -> Option
 }
 
 /// Returns whether all users who meet one result of [`mask`] meet another, as far as their structure proves it.
-fn implies(one: &Value, other: &Value) -> bool {
-    if *one == false || rules(other).iter().all(|rule| rule.result == true) {
+fn implies(left: &Value, other: &Value) -> bool {
+    if *left == false || rules(other).iter().all(|rule| rule.result == true) {
         return true;
     }
-    let Some((one, other)) = branches(one).zip(branches(other)) else {
+    let Some((left, other)) = branches(left).zip(branches(other)) else {
         return false;
     };
-    one.len() == other.len()
-        && (0..one.len()).all(|position| {
-            if is_result(position, one) {
-                implies(&one[position], &other[position])
+    left.len() == other.len()
+        && (0..left.len()).all(|position| {
+            if is_result(position, left) {
+                implies(&left[position], &other[position])
             } else {
-                one[position] == other[position]
+                left[position] == other[position]
             }
         })
 }

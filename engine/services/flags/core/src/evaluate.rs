@@ -9,7 +9,7 @@ use std::{fmt, sync::atomic::AtomicU64};
 
 /// The value of a flag for one context.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Answer<'a> {
+pub struct FlagEvaluation<'a> {
     /// The value, or `None` if the caller should use its own default.
     pub value: Option<&'a Value>,
     /// The name of the variant.
@@ -133,9 +133,9 @@ impl fmt::Display for Step {
     }
 }
 
-impl<'a> Answer<'a> {
-    fn failed(code: ErrorCode, message: String) -> Answer<'a> {
-        Answer {
+impl<'a> FlagEvaluation<'a> {
+    fn failed(code: ErrorCode, message: String) -> FlagEvaluation<'a> {
+        FlagEvaluation {
             value: None,
             variant: None,
             reason: Reason::Error,
@@ -144,8 +144,8 @@ impl<'a> Answer<'a> {
     }
 
     /// Returns a result without a value, so that callers use their own default.
-    pub(crate) fn nothing(reason: Reason) -> Answer<'a> {
-        Answer {
+    pub(crate) fn nothing(reason: Reason) -> FlagEvaluation<'a> {
+        FlagEvaluation {
             value: None,
             variant: None,
             reason,
@@ -154,16 +154,16 @@ impl<'a> Answer<'a> {
     }
 
     /// Returns the result for rules that exceed the step limit.
-    pub(crate) fn too_long() -> Answer<'a> {
+    pub(crate) fn too_long() -> FlagEvaluation<'a> {
         let message = format!("evaluation exceeded {MAX_STEPS} steps");
-        Answer::failed(ErrorCode::General, message)
+        FlagEvaluation::failed(ErrorCode::General, message)
     }
 
     /// Turns the result into an error if its value is not of type `kind`.
     #[must_use]
-    pub fn of(self, kind: Kind) -> Answer<'a> {
+    pub fn of(self, kind: Kind) -> FlagEvaluation<'a> {
         match self.value.and_then(Kind::of) {
-            Some(own) if own != kind => Answer::failed(
+            Some(own) if own != kind => FlagEvaluation::failed(
                 ErrorCode::TypeMismatch,
                 format!("the flag's values are {own}, not {kind}"),
             ),
@@ -175,27 +175,32 @@ impl<'a> Answer<'a> {
 impl FlagSet {
     /// Evaluates a flag for a context: a JSON object in which `targetingKey` identifies the user. `time` is in seconds
     /// since the epoch.
-    pub fn evaluate(&self, key: &str, context: &Value, time: u64) -> Answer<'_> {
+    pub fn evaluate(&self, key: &str, context: &Value, time: u64) -> FlagEvaluation<'_> {
         self.run(key, context, time, None, None)
     }
 
     /// Like [`evaluate`](FlagSet::evaluate), but picks a random bucket on each call where Unleash does: for `random`
-    /// stickiness, and for users without an id. Each pick increments and hashes `draws`, which may start at any value.
-    pub fn evaluate_with_draws(
+    /// stickiness, and for users without an id. Each pick increments and hashes `rng`, which may start at any value.
+    pub fn evaluate_with_rng(
         &self,
         key: &str,
         context: &Value,
         time: u64,
-        draws: &AtomicU64,
-    ) -> Answer<'_> {
-        self.run(key, context, time, Some(draws), None)
+        rng: &AtomicU64,
+    ) -> FlagEvaluation<'_> {
+        self.run(key, context, time, Some(rng), None)
     }
 
     /// Evaluates a flag and also returns the evaluation trace.
-    pub fn explain<'a>(&'a self, key: &str, context: &Value, time: u64) -> (Answer<'a>, Vec<Step>) {
+    pub fn explain<'a>(
+        &'a self,
+        key: &str,
+        context: &Value,
+        time: u64,
+    ) -> (FlagEvaluation<'a>, Vec<Step>) {
         let mut steps = Vec::new();
-        let answer = self.run(key, context, time, None, Some(&mut steps));
-        (answer, steps)
+        let evaluation = self.run(key, context, time, None, Some(&mut steps));
+        (evaluation, steps)
     }
 
     fn run<'a>(
@@ -203,15 +208,15 @@ impl FlagSet {
         key: &str,
         context: &Value,
         time: u64,
-        draws: Option<&AtomicU64>,
+        rng: Option<&AtomicU64>,
         notes: Option<&mut Vec<Step>>,
-    ) -> Answer<'a> {
+    ) -> FlagEvaluation<'a> {
         let Some(flag) = self.get(key) else {
             let message = format!("flag `{key}` not found");
-            return Answer::failed(ErrorCode::FlagNotFound, message);
+            return FlagEvaluation::failed(ErrorCode::FlagNotFound, message);
         };
         match &flag.rules {
-            _ if !flag.is_on => Answer::nothing(Reason::Disabled),
+            _ if !flag.is_on => FlagEvaluation::nothing(Reason::Disabled),
             Rules::None => flag.by_default(Reason::Static),
             Rules::Logic(rules) => {
                 let mut run = Run {
@@ -224,21 +229,21 @@ impl FlagSet {
                 };
                 let data = Data::Context(context);
                 match run.follow(rules, data) {
-                    Ok(Some(Node::Variant(place))) => flag.at(*place, Reason::TargetingMatch),
+                    Ok(Some(Node::Variant(index))) => flag.at(*index, Reason::TargetingMatch),
                     Ok(None) => flag.by_default(Reason::Default),
                     Ok(Some(leaf)) => match run.value(leaf, data) {
                         Ok(Val::Null) => flag.by_default(Reason::Default),
-                        Ok(chosen) => flag.answer(&chosen.into_text(), Reason::TargetingMatch),
-                        Err(TooLong) => Answer::too_long(),
+                        Ok(chosen) => flag.resolve(&chosen.into_text(), Reason::TargetingMatch),
+                        Err(TooLong) => FlagEvaluation::too_long(),
                     },
-                    Err(TooLong) => Answer::too_long(),
+                    Err(TooLong) => FlagEvaluation::too_long(),
                 }
             }
-            Rules::Unleash(toggle) => toggle.evaluate(self, flag, context, time, draws),
+            Rules::Unleash(toggle) => toggle.evaluate(self, flag, context, time, rng),
             Rules::GrowthBook(feature) => feature.evaluate(self, flag, context),
             Rules::Broken(fault) => {
                 let message = format!("the flag's rules are invalid: {fault}");
-                Answer::failed(ErrorCode::ParseError, message)
+                FlagEvaluation::failed(ErrorCode::ParseError, message)
             }
         }
     }
@@ -246,27 +251,27 @@ impl FlagSet {
 
 impl Flag {
     /// Returns the result for the default variant, if there is one.
-    pub(crate) fn by_default(&self, reason: Reason) -> Answer<'_> {
+    pub(crate) fn by_default(&self, reason: Reason) -> FlagEvaluation<'_> {
         match &self.default {
-            Some(name) => self.answer(name, reason),
-            None => Answer::nothing(Reason::Default),
+            Some(name) => self.resolve(name, reason),
+            None => FlagEvaluation::nothing(Reason::Default),
         }
     }
 
     /// Returns the result for the variant `name`.
-    pub(crate) fn answer(&self, name: &str, reason: Reason) -> Answer<'_> {
-        match self.place(name) {
-            Some(place) => self.at(place, reason),
-            None => Answer::failed(
+    pub(crate) fn resolve(&self, name: &str, reason: Reason) -> FlagEvaluation<'_> {
+        match self.variant_index(name) {
+            Some(index) => self.at(index, reason),
+            None => FlagEvaluation::failed(
                 ErrorCode::General,
                 format!("the flag has no variant `{name}`"),
             ),
         }
     }
 
-    fn at(&self, place: usize, reason: Reason) -> Answer<'_> {
-        let (name, value) = &self.variants[place];
-        Answer {
+    fn at(&self, index: usize, reason: Reason) -> FlagEvaluation<'_> {
+        let (name, value) = &self.variants[index];
+        FlagEvaluation {
             value: Some(value),
             variant: Some(name),
             reason,

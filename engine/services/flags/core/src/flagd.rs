@@ -22,11 +22,11 @@ const ALGORITHMS: [(&str, Algorithm); 3] = [
 /// Parses a file from its top-level members. Also returns all diagnostics.
 pub(crate) fn read(
     source: Source<'_>,
-    whole: &RawValue,
+    root: &RawValue,
     members: &Members<'_>,
 ) -> Result<(FlagSet, Vec<Fault>), Fault> {
     let Some(flags) = members.get("flags") else {
-        return Err(source.fault(whole, "flags", "is missing"));
+        return Err(source.fault(root, "flags", "is missing"));
     };
     let mut reader = Reader {
         metadata: Map::new(),
@@ -54,16 +54,16 @@ pub(crate) fn read(
 }
 
 fn algorithm(source: Source<'_>, members: &Members<'_>) -> Result<Algorithm, Fault> {
-    let Some(place) = members.get("$bucketing") else {
+    let Some(raw) = members.get("$bucketing") else {
         return Ok(Algorithm::default());
     };
-    let name: Option<String> = serde_json::from_str(place.get()).ok();
+    let name: Option<String> = serde_json::from_str(raw.get()).ok();
     let known = ALGORITHMS
         .iter()
         .find(|(known, _)| Some(*known) == name.as_deref());
     known.map(|(_, algorithm)| *algorithm).ok_or_else(|| {
         let names = ALGORITHMS.map(|(name, _)| name).join(", ");
-        source.fault(place, "$bucketing", format!("must be one of {names}"))
+        source.fault(raw, "$bucketing", format!("must be one of {names}"))
     })
 }
 
@@ -85,11 +85,11 @@ const MEMBERS: [&str; 5] = [
 impl<'t> Reader<'t> {
     fn fault(
         &self,
-        place: &RawValue,
+        location: &RawValue,
         field: impl Into<String>,
         reason: impl Into<String>,
     ) -> Fault {
-        self.compiler.source.fault(place, field, reason)
+        self.compiler.source.fault(location, field, reason)
     }
 
     /// Returns the flags and their names, from an object or from a list of flags that each have a `key`.
@@ -113,9 +113,9 @@ impl<'t> Reader<'t> {
             _ => return Err(self.fault(flags, "flags", "must be an object")),
         };
         if let Some(name) = named.repeated() {
-            let place = named.0.iter().rfind(|(known, _)| known == name);
-            let place = place.map_or(flags, |(_, flag)| *flag);
-            return Err(self.fault(place, format!("flags.{name}"), "duplicate key"));
+            let raw = named.0.iter().rfind(|(known, _)| known == name);
+            let raw = raw.map_or(flags, |(_, flag)| *flag);
+            return Err(self.fault(raw, format!("flags.{name}"), "duplicate key"));
         }
         match named.0.len() > MAX_FLAGS {
             true => Err(self.fault(flags, "flags", format!("has more than {MAX_FLAGS} flags"))),
@@ -159,8 +159,8 @@ impl<'t> Reader<'t> {
             None | Some("\"ENABLED\"") => true,
             Some("\"DISABLED\"") => false,
             Some(_) => {
-                let place = members.get("state").unwrap_or(flag);
-                return Err(self.fault(place, field("state"), "must be `ENABLED` or `DISABLED`"));
+                let raw = members.get("state").unwrap_or(flag);
+                return Err(self.fault(raw, field("state"), "must be `ENABLED` or `DISABLED`"));
             }
         };
         let (variants, kind) = self.variants(key, flag, &members)?;
@@ -175,7 +175,7 @@ impl<'t> Reader<'t> {
                 let read = read.filter(|name| !name.is_empty());
                 if let Some(unknown) = read
                     .as_ref()
-                    .filter(|name| place(&variants, name).is_none())
+                    .filter(|name| variant_index(&variants, name).is_none())
                 {
                     let reason = format!("variant `{unknown}` not found");
                     let fault = self.fault(name, field("defaultVariant"), reason);
@@ -189,10 +189,10 @@ impl<'t> Reader<'t> {
             metadata.extend(self.metadata(&field("metadata"), own)?);
         }
         let targeting = members.get("targeting").filter(|rules| !is_empty(rules));
-        let place = |name: &str| place(&variants, name);
+        let raw = |name: &str| variant_index(&variants, name);
         let rules = match targeting {
             None => Rules::None,
-            Some(rules) => match self.compiler.rules(&field("targeting"), rules, place) {
+            Some(rules) => match self.compiler.rules(&field("targeting"), rules, raw) {
                 Ok(rules) => Rules::Logic(rules),
                 Err(fault) => Rules::Broken(fault),
             },
@@ -223,15 +223,15 @@ impl<'t> Reader<'t> {
         members: &Members<'t>,
     ) -> Result<(Variants, Kind), Fault> {
         let field = format!("flags.{key}.variants");
-        let Some(place) = members.get("variants") else {
+        let Some(raw) = members.get("variants") else {
             return Err(self.fault(flag, field, "is missing"));
         };
-        let Some(all) = Members::of(place) else {
+        let Some(all) = Members::of(raw) else {
             let reason = "must be an object that maps variant names to values";
-            return Err(self.fault(place, field, reason));
+            return Err(self.fault(raw, field, reason));
         };
         if let Some(name) = all.repeated() {
-            return Err(self.fault(place, format!("{field}.{name}"), "duplicate key"));
+            return Err(self.fault(raw, format!("{field}.{name}"), "duplicate key"));
         }
         let mut variants = Vec::new();
         let mut kind = None;
@@ -264,23 +264,23 @@ impl<'t> Reader<'t> {
                 *value = value.as_f64().into();
             }
         }
-        variants.sort_by(|(one, _): &(Box<str>, Value), (other, _)| one.cmp(other));
+        variants.sort_by(|(left, _): &(Box<str>, Value), (other, _)| left.cmp(other));
         match kind {
             Some(kind) => Ok((variants.into(), kind)),
-            None => Err(self.fault(place, field, "a flag must have at least one variant")),
+            None => Err(self.fault(raw, field, "a flag must have at least one variant")),
         }
     }
 
-    fn metadata(&self, field: &str, place: &RawValue) -> Result<Map<String, Value>, Fault> {
-        let read: Result<Map<String, Value>, _> = serde_json::from_str(place.get());
+    fn metadata(&self, field: &str, raw: &RawValue) -> Result<Map<String, Value>, Fault> {
+        let read: Result<Map<String, Value>, _> = serde_json::from_str(raw.get());
         let Ok(read) = read else {
-            return Err(self.fault(place, field, "must be an object"));
+            return Err(self.fault(raw, field, "must be an object"));
         };
         let is_plain = |value: &Value| value.is_string() || value.is_boolean() || value.is_number();
         match read.iter().find(|(_, value)| !is_plain(value)) {
             Some((name, _)) => {
                 let reason = "must be a string, a number or a boolean";
-                Err(self.fault(place, format!("{field}.{name}"), reason))
+                Err(self.fault(raw, format!("{field}.{name}"), reason))
             }
             None => Ok(read),
         }
@@ -290,7 +290,7 @@ impl<'t> Reader<'t> {
 /// Variant names and values, sorted by name.
 type Variants = Box<[(Box<str>, Value)]>;
 
-fn place(variants: &Variants, name: &str) -> Option<usize> {
+fn variant_index(variants: &Variants, name: &str) -> Option<usize> {
     variants.iter().position(|(known, _)| **known == *name)
 }
 

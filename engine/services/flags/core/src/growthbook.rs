@@ -21,35 +21,33 @@ pub(crate) fn read(
     source: Source<'_>,
     members: &Members<'_>,
 ) -> Result<(FlagSet, Vec<Fault>), Fault> {
-    let place = members.get("features").expect("the format was told by it");
-    let Some(features) = Members::of(place) else {
-        return Err(source.fault(place, "features", "must be a list or an object"));
+    let raw = members.get("features").expect("the format was told by it");
+    let Some(features) = Members::of(raw) else {
+        return Err(source.fault(raw, "features", "must be a list or an object"));
     };
     if let Some(name) = features.repeated() {
-        return Err(source.fault(place, format!("features.{name}"), "duplicate key"));
+        return Err(source.fault(raw, format!("features.{name}"), "duplicate key"));
     }
     if features.0.len() > MAX_FLAGS {
         let reason = format!("has more than {MAX_FLAGS} features");
-        return Err(source.fault(place, "features", reason));
+        return Err(source.fault(raw, "features", reason));
     }
-    let shared = members
-        .get("savedGroups")
-        .filter(|place| place.get() != "null");
+    let shared = members.get("savedGroups").filter(|raw| raw.get() != "null");
     let groups = match shared {
-        Some(place) => source.typed(place, "savedGroups")?,
+        Some(raw) => source.typed(raw, "savedGroups")?,
         None => Map::new(),
     };
     let mut groups = Groups::new(groups);
     let mut flags = Vec::new();
     let mut faults = Vec::new();
-    for (key, place) in features.0 {
+    for (key, raw) in features.0 {
         let field = format!("features.{key}");
-        let file: FeatureFile = source.typed(place, &field)?;
+        let file: FeatureFile = source.typed(raw, &field)?;
         let is_on = file.enabled;
         let feature = Feature::new(&key, file, &mut groups);
         faults.extend(groups.take_warnings().into_iter().map(|reason| Fault {
             is_doubt: true,
-            ..source.fault(place, field.as_str(), reason)
+            ..source.fault(raw, field.as_str(), reason)
         }));
         flags.push(Flag {
             key: key.as_ref().into(),
@@ -59,7 +57,7 @@ pub(crate) fn read(
             salted: Salted::new(Algorithm::GrowthBook, &key),
             rules: Rules::GrowthBook(feature),
             needs: Vec::new(),
-            source: place.get().into(),
+            source: raw.get().into(),
             metadata: Map::new(),
         });
     }

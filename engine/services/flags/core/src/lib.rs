@@ -10,6 +10,7 @@ mod audit;
 pub mod bucket;
 mod cases;
 mod clients;
+mod compat;
 mod compile;
 mod cost;
 mod depend;
@@ -34,11 +35,12 @@ mod yaml;
 
 pub use attributes::{AttributeTypes, Filter};
 pub use clients::{Given, LeftOut, Library};
+pub use compat::*;
 pub use difference::{Difference, Move, difference};
 pub use edit::{
     add_flag, is_disabled, line_of, retarget, rules_and_variants, set_percentage, switch,
 };
-pub use evaluate::{Answer, ErrorCode, Reason, Step};
+pub use evaluate::{ErrorCode, FlagEvaluation, Reason, Step};
 pub use set::{Flag, FlagSet, Format, Kind, MAX_FLAGS, MAX_NAME_BYTES};
 pub use source::Fault;
 pub use yaml::to_json;

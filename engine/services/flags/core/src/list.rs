@@ -30,24 +30,24 @@ impl ConstantList {
         self.array.as_array().map_or(&[], Vec::as_slice)
     }
 
-    /// Whether an item is strictly equal to `wanted`.
-    pub fn contains(&self, wanted: &Val<'_>) -> bool {
-        if wanted.is_rounded() {
+    /// Whether an item is strictly equal to `needle`.
+    pub fn contains(&self, needle: &Val<'_>) -> bool {
+        if needle.is_rounded() {
             return self
                 .items()
                 .iter()
-                .any(|item| Val::from(item).is_same(wanted));
+                .any(|item| Val::from(item).is_same(needle));
         }
         let item = |position: usize| Val::from(&self.items()[position]);
         let found = self
             .sorted
-            .binary_search_by(|position| compare(&item(*position), wanted));
-        found.is_ok_and(|index| item(self.sorted[index]).is_same(wanted))
+            .binary_search_by(|position| compare(&item(*position), needle));
+        found.is_ok_and(|index| item(self.sorted[index]).is_same(needle))
     }
 }
 
 /// A total order: by type, then by value.
-fn compare(one: &Val<'_>, other: &Val<'_>) -> Ordering {
+fn compare(left: &Val<'_>, other: &Val<'_>) -> Ordering {
     let rank = |value: &Val<'_>| match value {
         Val::Null => 0,
         Val::Bool(value) => 1 + u8::from(*value),
@@ -55,10 +55,10 @@ fn compare(one: &Val<'_>, other: &Val<'_>) -> Ordering {
         Val::Text(_) => 4,
         Val::List(_) | Val::Json(_) => 5,
     };
-    match (one, other) {
+    match (left, other) {
         // Adding zero turns -0 into 0.
-        (Val::Number(one), Val::Number(other)) => (one + 0.0).total_cmp(&(other + 0.0)),
-        (Val::Text(one), Val::Text(other)) => one.cmp(other),
-        _ => rank(one).cmp(&rank(other)),
+        (Val::Number(left), Val::Number(other)) => (left + 0.0).total_cmp(&(other + 0.0)),
+        (Val::Text(left), Val::Text(other)) => left.cmp(other),
+        _ => rank(left).cmp(&rank(other)),
     }
 }

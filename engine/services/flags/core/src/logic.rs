@@ -120,7 +120,7 @@ pub(crate) enum Side {
 
 #[derive(Debug)]
 pub(crate) struct Versions {
-    pub one: Node,
+    pub left: Node,
     pub range: Range,
     pub other: Other,
 }
@@ -217,7 +217,7 @@ impl<'a> Run<'a, '_> {
             self.spend(1)?;
             node = match node {
                 Node::If(branches, otherwise) => self.choose(branches, otherwise, data)?,
-                Node::Shared(place) => &self.set.shared[*place],
+                Node::Shared(index) => &self.set.shared[*index],
                 Node::Split(split) => match self.split(split, data)? {
                     Some(variant) => variant,
                     None => return Ok(None),
@@ -237,7 +237,7 @@ impl<'a> Run<'a, '_> {
     pub fn value(&mut self, leaf: &'a Node, data: Data<'a, '_>) -> Evaluated<'a> {
         Ok(match leaf {
             Node::Value(value) => Val::from(value),
-            Node::Variant(place) => Val::Text(Cow::Borrowed(&self.flag.variants[*place].0)),
+            Node::Variant(index) => Val::Text(Cow::Borrowed(&self.flag.variants[*index].0)),
             Node::List(items) => Val::List(self.all(items, data)?),
             Node::Constants(list) => {
                 self.spend(list.items().len() / ITEMS_PER_STEP)?;
@@ -259,8 +259,8 @@ impl<'a> Run<'a, '_> {
             }
             Node::Not(inner) => Val::Bool(!self.evaluate(inner, data)?.is_true()),
             Node::Truth(inner) => Val::Bool(self.evaluate(inner, data)?.is_true()),
-            Node::Compare(how, parts) => self.compare(*how, parts, data)?,
-            Node::Count(how, parts) => count(*how, &self.all(parts, data)?),
+            Node::Compare(op, parts) => self.compare(*op, parts, data)?,
+            Node::Count(op, parts) => count(*op, &self.all(parts, data)?),
             Node::In(parts) => Val::Bool(self.contains(parts, data)?),
             Node::Join(parts) => {
                 let mut text = String::new();
@@ -283,7 +283,7 @@ impl<'a> Run<'a, '_> {
                 Val::List(merged)
             }
             Node::Missing(enough, names) => self.missing(enough.as_deref(), names, data)?,
-            Node::Each(pass, parts) => self.each(*pass, parts, data)?,
+            Node::Each(pass, parts) => self.iteration(*pass, parts, data)?,
             Node::Fold(parts) => {
                 let [list, rule, start] = parts.as_ref();
                 let (list, mut accumulator) =
@@ -371,13 +371,18 @@ impl<'a> Run<'a, '_> {
         Ok(otherwise)
     }
 
-    fn compare(&mut self, how: Comparison, parts: &'a [Node], data: Data<'a, '_>) -> Evaluated<'a> {
+    fn compare(
+        &mut self,
+        comparison: Comparison,
+        parts: &'a [Node],
+        data: Data<'a, '_>,
+    ) -> Evaluated<'a> {
         let mut last: Option<Val<'a>> = None;
         for part in parts {
             let next = self.evaluate(part, data)?;
             if let Some(last) = &last {
                 let order = || last.order(&next);
-                let holds = match how {
+                let holds = match comparison {
                     Comparison::Like => last.is_like(&next),
                     Comparison::Unlike => !last.is_like(&next),
                     Comparison::Same => last.is_same(&next),
@@ -398,21 +403,21 @@ impl<'a> Run<'a, '_> {
 
     fn contains(&mut self, parts: &'a [Node; 2], data: Data<'a, '_>) -> Result<bool, TooLong> {
         let part = self.evaluate(&parts[0], data)?;
-        let whole = match self.follow(&parts[1], data)? {
+        let haystack = match self.follow(&parts[1], data)? {
             Some(Node::Constants(list)) => return Ok(list.contains(&part)),
             Some(leaf) => self.value(leaf, data)?,
             None => Val::Null,
         };
-        Ok(match (&whole, &part) {
-            (Val::Text(whole), Val::Text(part)) => {
-                self.spend(whole.len() / STEP_BYTES)?;
-                whole.contains(part.as_ref())
+        Ok(match (&haystack, &part) {
+            (Val::Text(haystack), Val::Text(part)) => {
+                self.spend(haystack.len() / STEP_BYTES)?;
+                haystack.contains(part.as_ref())
             }
             (Val::Json(Value::Array(items)), part) => {
                 self.spend(items.len() / ITEMS_PER_STEP)?;
                 items.iter().any(|item| Val::from(item).is_same(part))
             }
-            (whole, part) => whole.items().iter().any(|item| item.is_same(part)),
+            (haystack, part) => haystack.items().iter().any(|item| item.is_same(part)),
         })
     }
 
@@ -452,7 +457,7 @@ impl<'a> Run<'a, '_> {
         })
     }
 
-    fn each(&mut self, pass: Pass, parts: &'a [Node; 2], data: Data<'a, '_>) -> Evaluated<'a> {
+    fn iteration(&mut self, pass: Pass, parts: &'a [Node; 2], data: Data<'a, '_>) -> Evaluated<'a> {
         let [list, rule] = parts;
         let list = self.evaluate(list, data)?;
         let mut results = Vec::new();
@@ -476,7 +481,7 @@ impl<'a> Run<'a, '_> {
 
     fn versions(&mut self, versions: &'a Versions, data: Data<'a, '_>) -> Evaluated<'a> {
         let read = |value: Val<'a>| version::read(&value.into_text());
-        let one = read(self.evaluate(&versions.one, data)?);
+        let left = read(self.evaluate(&versions.left, data)?);
         let computed;
         let other = match &versions.other {
             Other::Known(version) => Some(version),
@@ -485,8 +490,8 @@ impl<'a> Run<'a, '_> {
                 computed.as_ref()
             }
         };
-        Ok(match (one, other) {
-            (Some(one), Some(other)) => Val::Bool(versions.range.holds(&one, other)),
+        Ok(match (left, other) {
+            (Some(left), Some(other)) => Val::Bool(versions.range.holds(&left, other)),
             _ => Val::Null,
         })
     }
@@ -583,7 +588,7 @@ fn find<'a>(data: Data<'a, '_>, name: &str) -> Val<'a> {
 /// sum is too large.
 pub(crate) fn sum_up(weights: &[Val<'_>]) -> Option<(Vec<u32>, u32)> {
     let mut total = 0_u32;
-    let each = weights.iter().map(|weight| {
+    let parsed = weights.iter().map(|weight| {
         let Val::Number(weight) = weight else {
             return None;
         };
@@ -594,16 +599,16 @@ pub(crate) fn sum_up(weights: &[Val<'_>]) -> Option<(Vec<u32>, u32)> {
             .filter(|total| *total <= i32::MAX as u32)?;
         Some(weight)
     });
-    let weights = each.collect::<Option<Vec<u32>>>()?;
+    let weights = parsed.collect::<Option<Vec<u32>>>()?;
     Some((weights, total))
 }
 
-fn count<'a>(how: Arithmetic, values: &[Val<'a>]) -> Val<'a> {
+fn count<'a>(op: Arithmetic, values: &[Val<'a>]) -> Val<'a> {
     let numbers: Option<Vec<f64>> = values.iter().map(Val::number).collect();
     let result = numbers.and_then(|numbers| {
         let (first, others) = numbers.split_first()?;
         let others = others.iter().copied();
-        Some(match how {
+        Some(match op {
             Arithmetic::Add => others.fold(*first, |sum, number| sum + number),
             Arithmetic::Subtract if numbers.len() == 1 => -first,
             Arithmetic::Subtract => others.fold(*first, |sum, number| sum - number),
@@ -622,21 +627,21 @@ fn count<'a>(how: Arithmetic, values: &[Val<'a>]) -> Val<'a> {
 
 /// Implements `substr`. A negative start counts from the end; a negative length omits that many trailing characters.
 fn part_of<'a>(values: &[Val<'a>]) -> Val<'a> {
-    let Some(whole) = values.first() else {
+    let Some(text) = values.first() else {
         return Val::Null;
     };
-    let whole: Vec<char> = whole.clone().into_text().chars().collect();
-    let place = |value: Option<&Val<'_>>| value.and_then(Val::number).map(|number| number as i64);
-    let length = whole.len() as i64;
-    let start = match place(values.get(1)).unwrap_or(0) {
+    let text: Vec<char> = text.clone().into_text().chars().collect();
+    let offset = |value: Option<&Val<'_>>| value.and_then(Val::number).map(|number| number as i64);
+    let length = text.len() as i64;
+    let start = match offset(values.get(1)).unwrap_or(0) {
         start if start < 0 => (length + start).max(0),
         start => start.min(length),
     };
-    let end = match place(values.get(2)) {
+    let end = match offset(values.get(2)) {
         None => length,
         Some(count) if count < 0 => (length + count).max(start),
         Some(count) => start.saturating_add(count).min(length),
     };
-    let part: String = whole[start as usize..end as usize].iter().collect();
+    let part: String = text[start as usize..end as usize].iter().collect();
     Val::Text(part.into())
 }

@@ -11,18 +11,17 @@ use std::sync::atomic::AtomicU64;
 
 impl FlagSet {
     /// Returns a flag as a toggle of Unleash's frontend API, or `None` if it is not enabled for the context. The
-    /// arguments are those of [`evaluate_with_draws`](FlagSet::evaluate_with_draws).
+    /// arguments are those of [`evaluate_with_rng`](FlagSet::evaluate_with_rng).
     pub fn unleash_toggle(
         &self,
         flag: &Flag,
         context: &Value,
         time: u64,
-        draws: &AtomicU64,
+        rng: &AtomicU64,
     ) -> Option<Value> {
         let (variant, has_impressions) = match &flag.rules {
             Rules::Unleash(toggle) if flag.is_on => {
-                let unleash::State::On(variant) = toggle.state_for(self, context, time, draws)
-                else {
+                let unleash::State::On(variant) = toggle.state_for(self, context, time, rng) else {
                     return None;
                 };
                 (
@@ -31,9 +30,9 @@ impl FlagSet {
                 )
             }
             _ => {
-                let answer = self.evaluate_with_draws(&flag.key, context, time, draws);
-                let value = answer.value.filter(|value| **value != false)?;
-                let name = answer.variant.filter(|_| !value.is_boolean());
+                let evaluation = self.evaluate_with_rng(&flag.key, context, time, rng);
+                let value = evaluation.value.filter(|value| **value != false)?;
+                let name = evaluation.variant.filter(|_| !value.is_boolean());
                 (
                     name.map(|name| (name, unleash::write::payload(value))),
                     false,
@@ -95,7 +94,7 @@ impl Flag {
         let mut track = growthbook::track(
             &self.key,
             (experiment, &values),
-            (self.place(variant)?, variant),
+            (self.variant_index(variant)?, variant),
             "id",
         );
         track["result"]["hashValue"] = user.clone();

@@ -1,5 +1,5 @@
 use crate::{
-    Answer, Reason,
+    FlagEvaluation, Reason,
     bucket::{Algorithm, Salted},
     depend::Need,
     flagd, growthbook,
@@ -21,7 +21,7 @@ pub const MAX_FLAGS: usize = 10_000;
 pub struct FlagSet {
     /// Sorted by name.
     flags: Vec<Flag>,
-    places: HashMap<Box<str>, usize, FxBuildHasher>,
+    indexes: HashMap<Box<str>, usize, FxBuildHasher>,
     pub(crate) format: Format,
     pub(crate) algorithm: Algorithm,
     pub(crate) shared: Vec<Node>,
@@ -91,8 +91,8 @@ pub(crate) struct Variant {
 }
 
 impl Variant {
-    pub fn answer(&self, reason: Reason) -> Answer<'_> {
-        Answer {
+    pub fn resolve(&self, reason: Reason) -> FlagEvaluation<'_> {
+        FlagEvaluation {
             value: Some(&self.value),
             variant: Some(&self.name),
             reason,
@@ -184,16 +184,16 @@ impl Flag {
     }
 
     /// Returns the index of a variant.
-    pub(crate) fn place(&self, name: &str) -> Option<usize> {
-        let place = self
+    pub(crate) fn variant_index(&self, name: &str) -> Option<usize> {
+        let index = self
             .variants
             .binary_search_by(|(known, _)| (**known).cmp(name));
-        place.ok()
+        index.ok()
     }
 
     /// Returns the variant called `name`.
     pub(crate) fn variant(&self, name: &str) -> Option<(&str, &Value)> {
-        let (name, value) = &self.variants[self.place(name)?];
+        let (name, value) = &self.variants[self.variant_index(name)?];
         Some((name, value))
     }
 }
@@ -201,11 +201,11 @@ impl Flag {
 impl FlagSet {
     /// Creates a set from flags with distinct names.
     pub(crate) fn new(mut flags: Vec<Flag>) -> FlagSet {
-        flags.sort_by(|one, other| one.key.cmp(&other.key));
-        let places = flags.iter().enumerate();
+        flags.sort_by(|left, other| left.key.cmp(&other.key));
+        let indexes = flags.iter().enumerate();
         FlagSet {
-            places: places
-                .map(|(place, flag)| (flag.key.clone(), place))
+            indexes: indexes
+                .map(|(index, flag)| (flag.key.clone(), index))
                 .collect(),
             flags,
             ..FlagSet::default()
@@ -219,18 +219,18 @@ impl FlagSet {
     /// Fails if the file as a whole is unusable.
     pub fn read(text: &str) -> Result<(FlagSet, Vec<Fault>), Fault> {
         let source = Source(text.trim_start_matches('\u{feff}'));
-        let whole = source.read()?;
-        let Some(members) = Members::of(whole) else {
-            return Err(source.fault(whole, "", "a flag file must be a JSON object with `flags`"));
+        let root = source.read()?;
+        let Some(members) = Members::of(root) else {
+            return Err(source.fault(root, "", "a flag file must be a JSON object with `flags`"));
         };
         if let Some(name) = members.repeated() {
-            return Err(source.fault(whole, name, "duplicate key"));
+            return Err(source.fault(root, name, "duplicate key"));
         }
         let features = members
             .get("features")
             .filter(|_| members.get("flags").is_none());
         match features.map(RawValue::get) {
-            None => flagd::read(source, whole, &members),
+            None => flagd::read(source, root, &members),
             Some(list) if list.starts_with('[') => unleash::read(source, &members),
             Some(_) => growthbook::read(source, &members),
         }
@@ -238,7 +238,7 @@ impl FlagSet {
 
     /// Returns the flag called `key`.
     pub fn get(&self, key: &str) -> Option<&Flag> {
-        self.places.get(key).map(|place| &self.flags[*place])
+        self.indexes.get(key).map(|index| &self.flags[*index])
     }
 
     /// Returns all flags, sorted by name.
@@ -253,8 +253,8 @@ impl FlagSet {
 
     /// Returns whether the file uses only standard flagd features.
     pub fn is_plain(&self) -> bool {
-        let is_alone = |flag: &Flag| flag.needs.is_empty();
-        self.algorithm == Algorithm::default() && self.flags.iter().all(is_alone)
+        let is_independent = |flag: &Flag| flag.needs.is_empty();
+        self.algorithm == Algorithm::default() && self.flags.iter().all(is_independent)
     }
 
     /// Returns the format of the flag file.

@@ -58,12 +58,12 @@ impl<'t> Source<'t> {
     /// Creates an error located at a value in this text.
     pub fn fault(
         self,
-        place: &RawValue,
+        location: &RawValue,
         field: impl Into<String>,
         reason: impl Into<String>,
     ) -> Fault {
         Fault {
-            line: self.line(place.get()),
+            line: self.line(location.get()),
             field: field.into(),
             reason: reason.into(),
             is_doubt: false,

@@ -25,19 +25,19 @@ type Segments = BTreeMap<i64, Vec<Constraint>>;
 /// The diagnostics collected while parsing a file.
 struct Notes<'t> {
     source: Source<'t>,
-    place: &'t RawValue,
+    location: &'t RawValue,
     faults: Vec<Fault>,
 }
 
 impl Notes<'_> {
     fn fault(&mut self, field: &str, reason: impl Into<String>) {
         self.faults
-            .push(self.source.fault(self.place, field, reason));
+            .push(self.source.fault(self.location, field, reason));
     }
 
     /// Records a warning about a part that behaves as in Unleash's libraries, but probably not as intended.
     fn doubt(&mut self, field: &str, reason: impl Into<String>) {
-        let mut fault = self.source.fault(self.place, field, reason);
+        let mut fault = self.source.fault(self.location, field, reason);
         fault.is_doubt = true;
         self.faults.push(fault);
     }
@@ -48,28 +48,28 @@ pub(crate) fn read(
     source: Source<'_>,
     members: &Members<'_>,
 ) -> Result<(FlagSet, Vec<Fault>), Fault> {
-    let place = members.get("features").expect("the format was told by it");
-    let features = items(place).unwrap_or_default();
+    let location = members.get("features").expect("the format was told by it");
+    let features = items(location).unwrap_or_default();
     if features.len() > MAX_FLAGS {
         let reason = format!("has more than {MAX_FLAGS} features");
-        return Err(source.fault(place, "features", reason));
+        return Err(source.fault(location, "features", reason));
     }
     let mut notes = Notes {
         source,
-        place,
+        location,
         faults: Vec::new(),
     };
     let shared = members
         .get("segments")
-        .filter(|place| place.get() != "null");
+        .filter(|location| location.get() != "null");
     let segments = match shared {
-        Some(place) => segments(&mut notes, place)?,
+        Some(location) => segments(&mut notes, location)?,
         None => Segments::new(),
     };
     let mut flags: BTreeMap<String, Flag> = BTreeMap::new();
-    for (at, place) in features.into_iter().enumerate() {
-        notes.place = place;
-        let file: ToggleFile = source.typed(place, &format!("features[{at}]"))?;
+    for (at, location) in features.into_iter().enumerate() {
+        notes.location = location;
+        let file: ToggleFile = source.typed(location, &format!("features[{at}]"))?;
         let name = file.name.clone();
         let is_on = file.enabled;
         let toggle = Toggle::new(file, &segments, &mut notes);
@@ -81,11 +81,15 @@ pub(crate) fn read(
             rules: Rules::Unleash(toggle),
             needs: Vec::new(),
             salted: Salted::new(Algorithm::Unleash, &name),
-            source: place.get().into(),
+            source: location.get().into(),
             metadata: Map::new(),
         };
         if flags.insert(name.clone(), flag).is_some() {
-            return Err(source.fault(place, format!("features.{name}"), "duplicate feature name"));
+            return Err(source.fault(
+                location,
+                format!("features.{name}"),
+                "duplicate feature name",
+            ));
         }
     }
     let mut set = FlagSet::new(flags.into_values().collect());
@@ -102,9 +106,9 @@ struct SegmentFile {
     constraints: Vec<ConstraintFile>,
 }
 
-fn segments<'t>(notes: &mut Notes<'t>, place: &'t RawValue) -> Result<Segments, Fault> {
-    notes.place = place;
-    let files: Vec<SegmentFile> = notes.source.typed(place, "segments")?;
+fn segments<'t>(notes: &mut Notes<'t>, location: &'t RawValue) -> Result<Segments, Fault> {
+    notes.location = location;
+    let files: Vec<SegmentFile> = notes.source.typed(location, "segments")?;
     let all = files.into_iter().map(|file| {
         let field = format!("segments.{}", file.id);
         (file.id, Constraint::all(file.constraints, &field, notes))

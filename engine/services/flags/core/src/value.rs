@@ -129,11 +129,11 @@ impl<'a> Val<'a> {
 
     /// Returns an object member by name, or a list item by index.
     pub fn member(&self, name: &str) -> Val<'a> {
-        let place = || name.parse::<usize>().ok();
+        let index = || name.parse::<usize>().ok();
         match self {
             Val::Json(Value::Object(members)) => members.get(name).map(Val::from),
-            Val::Json(Value::Array(items)) => place().and_then(|at| items.get(at)).map(Val::from),
-            Val::List(items) => place().and_then(|at| items.get(at)).cloned(),
+            Val::Json(Value::Array(items)) => index().and_then(|at| items.get(at)).map(Val::from),
+            Val::List(items) => index().and_then(|at| items.get(at)).cloned(),
             _ => None,
         }
         .unwrap_or(Val::Null)
@@ -143,9 +143,9 @@ impl<'a> Val<'a> {
     pub fn is_same(&self, other: &Val<'_>) -> bool {
         match (self, other) {
             (Val::Null, Val::Null) => true,
-            (Val::Bool(one), Val::Bool(other)) => one == other,
-            (Val::Number(one), Val::Number(other)) => one == other,
-            (Val::Text(one), Val::Text(other)) => one == other,
+            (Val::Bool(left), Val::Bool(other)) => left == other,
+            (Val::Number(left), Val::Number(other)) => left == other,
+            (Val::Text(left), Val::Text(other)) => left == other,
             (Val::Number(double), digits) | (digits, Val::Number(double)) => {
                 digits.wide().is_some_and(|wide| wide as f64 == *double)
             }
@@ -156,18 +156,20 @@ impl<'a> Val<'a> {
     /// Loose equality (`==`): also true if both values convert to the same number, unless both are strings.
     pub fn is_like(&self, other: &Val<'_>) -> bool {
         match (self, other) {
-            (Val::Text(one), Val::Text(other)) => one == other,
+            (Val::Text(left), Val::Text(other)) => left == other,
             _ if self.is_same(other) => true,
-            _ => self.number().is_some_and(|one| Some(one) == other.number()),
+            _ => self
+                .number()
+                .is_some_and(|left| Some(left) == other.number()),
         }
     }
 
     /// Compares two strings or two numbers. Returns `None` if the values are not comparable.
     pub fn order(&self, other: &Val<'_>) -> Option<Ordering> {
         match (self, other) {
-            (Val::Text(one), Val::Text(text)) => Some(match self.wide().zip(other.wide()) {
-                Some((one, other)) => one.cmp(&other),
-                None => one.as_ref().cmp(text.as_ref()),
+            (Val::Text(left), Val::Text(text)) => Some(match self.wide().zip(other.wide()) {
+                Some((left, other)) => left.cmp(&other),
+                None => left.as_ref().cmp(text.as_ref()),
             }),
             _ => self.number()?.partial_cmp(&other.number()?),
         }

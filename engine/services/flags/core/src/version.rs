@@ -34,12 +34,12 @@ impl Range {
         })
     }
 
-    pub fn holds(self, one: &Version, other: &Version) -> bool {
+    pub fn holds(self, left: &Version, other: &Version) -> bool {
         match self {
-            Range::Major => one.major == other.major,
-            Range::Minor => (one.major, one.minor) == (other.major, other.minor),
+            Range::Major => left.major == other.major,
+            Range::Minor => (left.major, left.minor) == (other.major, other.minor),
             // Build metadata is ignored (semver.org, section 10).
-            _ => self.allows(one.cmp_precedence(other)),
+            _ => self.allows(left.cmp_precedence(other)),
         }
     }
 
@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn versions_are_read_as_people_write_them() {
+    fn versions_are_read_as_commonly_written() {
         for (text, version) in [
             ("1.2.3", Some("1.2.3")),
             ("v1.2.3-rc.1+7", Some("1.2.3-rc.1+7")),

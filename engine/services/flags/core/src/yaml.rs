@@ -219,9 +219,9 @@ flags:
         );
         assert_eq!(value["flags"]["text"], "two\nlines\n");
         assert_eq!(value["flags"]["7"], 1.5);
-        for (name, wanted) in [("\"banner\"", 4), ("\"NL\"", 12), ("\"other\"", 15)] {
+        for (name, expected) in [("\"banner\"", 4), ("\"NL\"", 12), ("\"other\"", 15)] {
             let before = json.split(name).next().expect("a part");
-            assert_eq!(before.matches('\n').count() + 1, wanted, "{name}: {json}");
+            assert_eq!(before.matches('\n').count() + 1, expected, "{name}: {json}");
         }
         assert_eq!(
             to_json(" {\"flags\": {}}").as_deref(),
@@ -230,7 +230,7 @@ flags:
     }
 
     #[test]
-    fn what_json_cannot_say_is_refused_with_its_line() {
+    fn what_json_cannot_say_is_rejected_with_its_line() {
         for (yaml, line) in [
             ("flags:\n  a: &a [*a]", 2),
             ("flags: {}\n---\nflags: {}", 2),

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{Command, Flags, FlagsError, LiveSet, drafts::is_protected};
 use holdfast_api::{
-    Answer, Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, Typed,
+    Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, Typed, TypedResponse,
     backend::{COMMAND, READ},
     operations,
     table::{Operation, Reply},
@@ -24,7 +24,7 @@ use std::{fmt::Write, sync::Arc};
 /// Maximum length of a set name, in bytes.
 const MAX_SET_BYTES: usize = 64;
 /// The data version from which nodes support all flag file features.
-const NEWS: u32 = 5;
+const FULL_FORMAT_VERSION: u32 = 5;
 /// Maximum number of attempts to edit a set under concurrent changes.
 pub(super) const TRIES: usize = 10;
 /// The errors that a change to an existing set can return.
@@ -111,7 +111,7 @@ operations! {
             Reply::json::<InForceReply>("The active version."),
         )
         .with_body::<Self>("The flag file.")
-        .refusing(&[&[P::PreconditionFailed, P::QuotaReached, P::WrongStatus], READ, COMMAND])
+        .with_errors(&[&[P::PreconditionFailed, P::QuotaReached, P::WrongStatus], READ, COMMAND])
         .verb("apply", &[("definition", "")]),
         show: show_apply;
 
@@ -125,16 +125,16 @@ operations! {
             Reply::json::<InForceReply>("The active version."),
         )
         .with_body::<Self>("The version to restore.")
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .verb("rollback", &[("version", "")]),
         show: show_apply;
 
     /// Enables a flag.
-    SwitchOn: SwitchRequest => InForceReply, at "/v1/flags/on/{+flag}", by |asked, request| switch_to(asked, request, true),
+    SwitchOn: SwitchRequest => InForceReply, at "/v1/flags/on/{+flag}", by |context, request| switch_to(context, request, true),
         switching::<Self>("flagsOn", "Enable a flag").verb("on", &[]), show: show_apply;
 
     /// Disables a flag, so that all clients use the default value in their code.
-    SwitchOff: SwitchRequest => InForceReply, at "/v1/flags/off/{+flag}", by |asked, request| switch_to(asked, request, false),
+    SwitchOff: SwitchRequest => InForceReply, at "/v1/flags/off/{+flag}", by |context, request| switch_to(context, request, false),
         switching::<Self>("flagsOff", "Disable a flag, so that all clients use the default value in their code").verb("off", &[]),
         show: show_apply;
 }
@@ -227,7 +227,7 @@ pub(super) async fn or_replay(
         switched_on: Vec::new(),
         doubts: warnings,
     };
-    Ok(Answer::from(reply).replayed(true))
+    Ok(TypedResponse::from(reply).replayed(true))
 }
 
 pub(super) fn show_apply(reply: &InForceReply) -> String {
@@ -265,12 +265,12 @@ pub(super) fn check_name(set: &str) -> Result<(), Problem> {
 
 /// Rejects unapproved changes to a protected set.
 pub(super) async fn check_unprotected(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     set: &str,
 ) -> Result<(), Problem> {
     let name = set.to_owned();
     let read = move |reader: Reader<'_>| is_protected(reader, &name);
-    let is_protected = asked.backend.read_tables(Consistency::Linearizable, read);
+    let is_protected = context.backend.read_tables(Consistency::Linearizable, read);
     match is_protected.await? {
         true => Err(Problem::new(
             P::WrongStatus,
@@ -299,14 +299,15 @@ pub(super) fn read_stored(definition: &str) -> Result<Checked, Problem> {
 }
 
 fn check(definition: &str, grade: fn(Fault) -> Fault) -> Result<Checked, Problem> {
-    let definition = to_json(definition).map_err(|fault| refused(vec![fault]))?;
-    let (flags, mut faults) = FlagSet::read(&definition).map_err(|fault| refused(vec![fault]))?;
+    let definition = to_json(definition).map_err(|fault| invalid_file(vec![fault]))?;
+    let (flags, mut faults) =
+        FlagSet::read(&definition).map_err(|fault| invalid_file(vec![fault]))?;
     faults.extend(flags.audit(&definition).into_iter().map(grade));
 
     let (warnings, faults): (Vec<Fault>, Vec<Fault>) =
         faults.into_iter().partition(|fault| fault.is_doubt);
     if !faults.is_empty() {
-        return Err(refused(faults));
+        return Err(invalid_file(faults));
     }
     let warnings = warnings.into_iter().map(FaultReply::from).collect();
     Ok((definition.into_owned(), flags, warnings))
@@ -314,51 +315,51 @@ fn check(definition: &str, grade: fn(Fault) -> Fault) -> Result<Checked, Problem
 
 /// Checks that all nodes can read a flag set.
 pub(super) async fn check_nodes(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     flags: &FlagSet,
 ) -> Result<(), Problem> {
     if flags.is_plain() {
         return Ok(());
     }
-    let known = asked.backend.tables.require(NEWS).await;
-    known.map_err(|error| asked.backend.not_carried_out(error))
+    let known = context.backend.tables.require(FULL_FORMAT_VERSION).await;
+    known.map_err(|error| context.backend.not_applied(error))
 }
 
 /// Returns the problem for a rejected flag file, listing all errors.
-fn refused(faults: Vec<Fault>) -> Problem {
-    let told: Vec<String> = faults.iter().take(20).map(Fault::to_string).collect();
-    let more = match faults.len() - told.len() {
+fn invalid_file(faults: Vec<Fault>) -> Problem {
+    let messages: Vec<String> = faults.iter().take(20).map(Fault::to_string).collect();
+    let more = match faults.len() - messages.len() {
         0 => String::new(),
         more => format!("; and {more} more"),
     };
     let faults: Vec<FaultReply> = faults.into_iter().map(FaultReply::from).collect();
-    Problem::bad_request(format!("{}{more}", told.join("; "))).with("faults", json!(faults))
+    Problem::bad_request(format!("{}{more}", messages.join("; "))).with("faults", json!(faults))
 }
 
 async fn apply(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     set: String,
     (definition, flags, warnings): Checked,
     note: String,
     expected: Option<u64>,
-) -> Result<Answer<InForceReply>, Problem> {
-    check_nodes(asked, &flags).await?;
-    let before = live(asked.parts).set(&set, None).await.ok();
+) -> Result<TypedResponse<InForceReply>, Problem> {
+    check_nodes(context, &flags).await?;
+    let before = live(context.parts).set(&set, None).await.ok();
     let switched_on = switched_on(before.as_ref(), &flags);
     let command = Command::Apply {
         set: set.clone(),
         definition,
         note,
-        author: asked.identity.actor.to_string(),
+        author: context.identity.actor.to_string(),
         expected,
     };
-    let carried = asked.propose::<Flags>(&command).await?;
-    let (version, is_new) = carried.outcome.map_err(to_problem)?;
+    let proposed = context.propose::<Flags>(&command).await?;
+    let (version, is_new) = proposed.outcome.map_err(to_problem)?;
     // Read-your-writes on this node. If the refresh fails, the next read reports the error.
-    let _ = live(asked.parts).set(&set, Some(version)).await;
+    let _ = live(context.parts).set(&set, Some(version)).await;
     // A replay returns the original version, while `flags` may derive from a later one.
-    let flags = match carried.replayed {
-        true => read_stored(&find(asked, &set, Some(version)).await?.definition)?.1,
+    let flags = match proposed.replayed {
+        true => read_stored(&find(context, &set, Some(version)).await?.definition)?.1,
         false => flags,
     };
     let reply = InForceReply {
@@ -369,7 +370,7 @@ async fn apply(
         switched_on,
         doubts: warnings,
     };
-    Ok(Answer::from(reply).replayed(carried.replayed))
+    Ok(TypedResponse::from(reply).replayed(proposed.replayed))
 }
 
 /// Returns the flags that were disabled and are now enabled.
@@ -457,36 +458,36 @@ pub struct SwitchRequest {
 }
 
 async fn switch_to(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: SwitchRequest,
     is_on: bool,
-) -> Result<Answer<InForceReply>, Problem> {
+) -> Result<TypedResponse<InForceReply>, Problem> {
     let SwitchRequest { flag, set } = request;
-    asked.check_name(&set)?;
-    let result = try_switch(&asked, &set, &flag, is_on).await;
-    or_replay(&asked, &set, result).await
+    context.check_name(&set)?;
+    let result = try_switch(&context, &set, &flag, is_on).await;
+    or_replay(&context, &set, result).await
 }
 
 async fn try_switch(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     set: &str,
     flag: &str,
     is_on: bool,
 ) -> HandlerResult<InForceReply> {
     if is_on {
-        check_unprotected(asked, set).await?;
+        check_unprotected(context, set).await?;
     }
     let mut tries = 0;
     loop {
         tries += 1;
-        let current = newest(asked, set).await?;
+        let current = newest(context, set).await?;
         let changed = switch(&current.definition, flag, is_on).map_err(|_| {
             let detail = format!("flag `{flag}` not found in flag set `{set}`");
             Problem::new(P::NotFound, detail)
         })?;
         let note = format!("{flag} {}", if is_on { "on" } else { "off" });
         let applied = apply(
-            asked,
+            context,
             set.to_owned(),
             read_stored(&changed)?,
             note,
@@ -500,8 +501,11 @@ async fn try_switch(
     }
 }
 
-pub(super) async fn newest(asked: &RequestContext<'_>, set: &str) -> Result<Arc<LiveSet>, Problem> {
-    let live = live(asked.parts);
+pub(super) async fn newest(
+    context: &RequestContext<'_>,
+    set: &str,
+) -> Result<Arc<LiveSet>, Problem> {
+    let live = live(context.parts);
     live.ask().await?;
     live.set(set, None).await
 }
@@ -510,5 +514,5 @@ const fn switching<T: Typed>(id: &'static str, summary: &'static str) -> Operati
     let reply = Reply::json::<InForceReply>("The active version.");
     Operation::change::<T>(Method::POST, id, WRITES, summary, reply)
         .with_body::<T>("The flag set.")
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
 }

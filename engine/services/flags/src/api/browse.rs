@@ -52,14 +52,14 @@ operations! {
     /// Lists the flag sets.
     ListSets: ListSetsRequest => FlagSetsReply, at "/v1/flags/sets", by list_sets,
         Operation::read::<Self>("flagsSets", READS, "List the flag sets", "The sets.")
-            .refusing(&[READ])
+            .with_errors(&[READ])
             .verb("sets", &[]),
         header: "SET";
 
     /// Reads a flag's rules.
     ShowTargeting: TargetingRequest => TargetingReply, at "/v1/flags/targeting/{flag}", by show_targeting,
         Operation::read::<Self>("flagsTargeting", READS, "Show a flag's rules, or the flag file with other rules", "The rules.")
-            .refusing(&[&[P::NotFound], READ]);
+            .with_errors(&[&[P::NotFound], READ]);
 }
 
 async fn list_sets(

@@ -2,7 +2,7 @@
 
 use super::{READS, live, read::ListFlagsRequest};
 use holdfast_api::{
-    Answer, HandlerResult, ProblemKind as P, RequestContext, backend::READ, operations,
+    HandlerResult, ProblemKind as P, RequestContext, TypedResponse, backend::READ, operations,
     table::Operation,
 };
 use holdfast_flags::Library;
@@ -40,36 +40,38 @@ operations! {
             "List the flags that client libraries cannot evaluate locally, with reasons",
             "The flags.",
         )
-        .refusing(&[&[P::NotFound], READ])
+        .with_errors(&[&[P::NotFound], READ])
         .verb("clients", &[]),
         show: show_clients;
 }
 
 async fn clients(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: ListFlagsRequest,
 ) -> HandlerResult<ClientsReply> {
-    asked.check_name(&request.set)?;
-    let set = live(asked.parts).set(&request.set, None).await?;
+    context.check_name(&request.set)?;
+    let set = live(context.parts).set(&request.set, None).await?;
     let libraries = Library::ALL.iter().flat_map(|library| {
         let export = set.export(*library);
         let left_out = export.written.left_out.iter().chain(&export.simplified);
-        left_out.map(|one| LeftOutReply {
+        left_out.map(|omitted| LeftOutReply {
             library: library.to_string(),
-            flag: one.flag.clone(),
-            reason: one.reason.clone(),
+            flag: omitted.flag.clone(),
+            reason: omitted.reason.clone(),
         })
     });
-    Ok(Answer::from(ClientsReply {
+    Ok(TypedResponse::from(ClientsReply {
         left_out: libraries.collect(),
     }))
 }
 
 fn show_clients(reply: &ClientsReply) -> String {
     let mut alike: BTreeMap<(&str, &str), Vec<&str>> = BTreeMap::new();
-    for one in &reply.left_out {
-        let flags = alike.entry((&one.library, &one.reason)).or_default();
-        flags.push(&one.flag);
+    for omitted in &reply.left_out {
+        let flags = alike
+            .entry((&omitted.library, &omitted.reason))
+            .or_default();
+        flags.push(&omitted.flag);
     }
     let mut text = String::new();
     for ((library, reason), flags) in alike {

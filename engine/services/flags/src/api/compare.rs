@@ -7,7 +7,7 @@ use super::{
 };
 use crate::holds;
 use holdfast_api::{
-    Answer, HandlerResult, Problem, ProblemKind as P, RequestContext,
+    HandlerResult, Problem, ProblemKind as P, RequestContext, TypedResponse,
     backend::READ,
     operations,
     table::{Operation, Reply},
@@ -85,13 +85,13 @@ operations! {
         )
         .with_body::<Self>("The flag file.")
         .taking(&[])
-        .refusing(&[READ])
+        .with_errors(&[READ])
         .verb("diff", &[("definition", "")]),
         show: show_compare;
 }
 
 async fn handle_compare(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: CompareRequest,
 ) -> HandlerResult<ComparedReply> {
     let CompareRequest {
@@ -99,9 +99,9 @@ async fn handle_compare(
         set,
         contexts,
     } = request;
-    compare(&asked, &set, &definition, contexts)
+    compare(&context, &set, &definition, contexts)
         .await
-        .map(Answer::from)
+        .map(TypedResponse::from)
 }
 
 fn show_compare(reply: &ComparedReply) -> String {
@@ -111,13 +111,13 @@ fn show_compare(reply: &ComparedReply) -> String {
     let mut text = String::new();
     for flag in &reply.flags {
         let _ = writeln!(text, "{} {}", flag.flag, flag.change);
-        for one in &flag.moves {
+        for movement in &flag.moves {
             let MoveReply {
                 from,
                 to,
                 count,
                 example,
-            } = one;
+            } = movement;
             let _ = writeln!(
                 text,
                 "  {count} of {} get {to} instead of {from}, such as {example}",
@@ -130,12 +130,12 @@ fn show_compare(reply: &ComparedReply) -> String {
 
 /// Compares a flag file with the active version, for the given contexts or for generated users.
 pub(super) async fn compare(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     set: &str,
     definition: &str,
     contexts: Vec<Map<String, Value>>,
 ) -> Result<ComparedReply, Problem> {
-    asked.check_name(set)?;
+    context.check_name(set)?;
     if contexts.len() > MAX_CONTEXTS {
         let detail = format!("contexts: at most {MAX_CONTEXTS} are allowed");
         return Err(Problem::bad_request(detail).with("field", "contexts"));
@@ -146,7 +146,7 @@ pub(super) async fn compare(
         let keys = (1..=MADE_UP).map(|user| json!({"targetingKey": format!("user-{user}")}));
         contexts.extend(keys);
     }
-    let old = match newest(asked, set).await {
+    let old = match newest(context, set).await {
         Err(problem) if problem.kind == P::NotFound => None,
         old => Some(old?),
     };
@@ -155,36 +155,40 @@ pub(super) async fn compare(
         None => file,
     };
     // Applying preserves the rules of running experiments. A file that changes their flags is compared unmodified.
-    if let Some(Ok(Cow::Owned(kept))) = old.as_ref().map(|old| holds::kept(&old.holds, &definition))
+    if let Some(Ok(Cow::Owned(with_holds))) = old
+        .as_ref()
+        .map(|old| holds::with_holds(&old.holds, &definition))
     {
-        new = read(&kept)?.1;
+        new = read(&with_holds)?.1;
     }
     let empty = FlagSet::default();
     let old = old.as_ref().map_or(&empty, |old| &old.flags);
-    let time = live(asked.parts).time();
+    let time = live(context.parts).time();
     let flags = difference(old, &new, &contexts, time).into_iter();
     Ok(ComparedReply {
-        flags: flags.map(|one| told(one, &contexts)).collect(),
+        flags: flags
+            .map(|difference| difference_reply(difference, &contexts))
+            .collect(),
         contexts: contexts.len() as u64,
     })
 }
 
-fn told(one: Difference, contexts: &[Value]) -> DifferenceReply {
-    let change = match (one.was_there, one.is_there) {
+fn difference_reply(diff: Difference, contexts: &[Value]) -> DifferenceReply {
+    let change = match (diff.was_there, diff.is_there) {
         (false, _) => "added",
         (_, false) => "removed",
         _ => "changed",
     };
-    let moves = one.moves.into_iter();
+    let moves = diff.moves.into_iter();
     DifferenceReply {
-        flag: one.flag,
+        flag: diff.flag,
         change: change.to_owned(),
         moves: moves
-            .map(|one| MoveReply {
-                from: one.from,
-                to: one.to,
-                count: one.contexts.len() as u64,
-                example: contexts[one.contexts[0]].clone(),
+            .map(|diff| MoveReply {
+                from: diff.from,
+                to: diff.to,
+                count: diff.contexts.len() as u64,
+                example: contexts[diff.contexts[0]].clone(),
             })
             .collect(),
     }

@@ -15,7 +15,7 @@ use crate::{
     service,
 };
 use holdfast_api::{
-    Answer, Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, Scope,
+    Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, Scope, TypedResponse,
     auth::Actor,
     backend::{COMMAND, READ},
     operations,
@@ -99,8 +99,8 @@ impl DraftReply {
     }
 }
 
-fn refused(refused: DraftError) -> Problem {
-    let kind = match refused {
+fn draft_problem(error: DraftError) -> Problem {
+    let kind = match error {
         DraftError::Set(service::FlagsError::OtherVersion(version)) => {
             let detail = format!(
                 "the flag set is now at version {version}: review the changes and propose again"
@@ -112,23 +112,23 @@ fn refused(refused: DraftError) -> Problem {
         DraftError::OwnDraft => P::WrongStatus,
         DraftError::TooMany => P::QuotaReached,
     };
-    Problem::new(kind, refused.to_string())
+    Problem::new(kind, error.to_string())
 }
 
 /// Checks that the client may change the set of a draft. The draft is read only if its scope has a prefix.
-async fn check_access(asked: &RequestContext<'_>, draft: u64) -> Result<(), Problem> {
-    if asked.check_name("").is_ok() {
+async fn check_access(context: &RequestContext<'_>, draft: u64) -> Result<(), Problem> {
+    if context.check_name("").is_ok() {
         return Ok(());
     }
-    asked.check_name(&find(asked, draft).await?.set)
+    context.check_name(&find(context, draft).await?.set)
 }
 
-async fn find(asked: &RequestContext<'_>, draft: u64) -> Result<Draft, Problem> {
+async fn find(context: &RequestContext<'_>, draft: u64) -> Result<Draft, Problem> {
     let read = move |reader: holdfast_tables::Reader<'_>| drafts::find(reader, draft);
-    let found = asked.backend.read_tables(Consistency::Linearizable, read);
+    let found = context.backend.read_tables(Consistency::Linearizable, read);
     found
         .await?
-        .ok_or_else(|| refused(DraftError::Unknown(draft)))
+        .ok_or_else(|| draft_problem(DraftError::Unknown(draft)))
 }
 
 operations! {
@@ -142,7 +142,7 @@ operations! {
             Reply::json::<DraftReply>("The draft."),
         )
         .with_body::<Self>("The flag file.")
-        .refusing(&[&[P::NotFound, P::QuotaReached, P::WrongStatus], READ, COMMAND])
+        .with_errors(&[&[P::NotFound, P::QuotaReached, P::WrongStatus], READ, COMMAND])
         .verb("propose", &[("definition", "")]),
         show: show_propose;
 
@@ -166,7 +166,7 @@ operations! {
             "Show a draft and how it would change evaluations",
             "The draft.",
         )
-        .refusing(&[&[P::NotFound], READ])
+        .with_errors(&[&[P::NotFound], READ])
         .verb("review", &[]),
         show: |reply| reply.draft.line() + &Compare::show(&reply.difference);
 
@@ -179,7 +179,7 @@ operations! {
             "Approve and apply a draft",
             Reply::json::<InForceReply>("The active version."),
         )
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .verb("approve", &[]),
         show: show_apply;
 
@@ -192,7 +192,7 @@ operations! {
             "Delete a draft",
             Reply::nothing("The draft was deleted."),
         )
-        .refusing(&[&[P::NotFound], COMMAND])
+        .with_errors(&[&[P::NotFound], COMMAND])
         .verb("withdraw", &[]),
         show: |()| "done\n".to_owned();
 
@@ -205,7 +205,7 @@ operations! {
             "Protect a flag set: require a second user to approve each change",
             Reply::nothing("The flag set is protected."),
         )
-        .refusing(&[COMMAND])
+        .with_errors(&[COMMAND])
         .verb("protect", &[]),
         show: |()| "done\n".to_owned();
 
@@ -218,13 +218,13 @@ operations! {
             "Unprotect a flag set: allow changes without approval",
             Reply::nothing("The flag set is not protected."),
         )
-        .refusing(&[COMMAND])
+        .with_errors(&[COMMAND])
         .verb("unprotect", &[]),
         show: |()| "done\n".to_owned();
 }
 
 async fn propose(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: ProposeFileRequest,
 ) -> HandlerResult<DraftReply> {
     let ProposeFileRequest {
@@ -233,27 +233,27 @@ async fn propose(
         note,
         force,
     } = request;
-    asked.check_name(&set)?;
+    context.check_name(&set)?;
     check_name(&set)?;
     let policy = Policy {
         keeps_shipped: true,
         force,
     };
     let ((definition, flags, _), _) =
-        effects::review(&asked, &set, read(&definition)?, policy).await?;
-    check_nodes(&asked, &flags).await?;
+        effects::review(&context, &set, read(&definition)?, policy).await?;
+    check_nodes(&context, &flags).await?;
     let command = Command::Propose {
         set,
         definition,
         note: note.unwrap_or_default(),
-        author: asked.identity.actor.to_string(),
+        author: context.identity.actor.to_string(),
     };
-    let carried = asked.propose::<Drafts>(&command).await?;
-    let Outcome::Proposed(draft) = carried.outcome.map_err(refused)? else {
+    let proposed = context.propose::<Drafts>(&command).await?;
+    let Outcome::Proposed(draft) = proposed.outcome.map_err(draft_problem)? else {
         unreachable!("a proposal returns a draft number");
     };
-    let found = find(&asked, draft).await?;
-    Ok(Answer::from(DraftReply::from(found)).replayed(carried.replayed))
+    let found = find(&context, draft).await?;
+    Ok(TypedResponse::from(DraftReply::from(found)).replayed(proposed.replayed))
 }
 
 fn show_propose(reply: &DraftReply) -> String {
@@ -276,18 +276,18 @@ pub struct DraftsReply {
 }
 
 async fn list_drafts(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     _: ListDraftsRequest,
 ) -> HandlerResult<DraftsReply> {
-    let all = asked
+    let all = context
         .backend
         .read_tables(Consistency::Linearizable, drafts::drafts);
     let drafts = all
         .await?
         .into_iter()
-        .filter(|draft| asked.check_name(&draft.set).is_ok());
+        .filter(|draft| context.check_name(&draft.set).is_ok());
     let drafts = drafts.map(DraftReply::from).collect();
-    Ok(Answer::from(DraftsReply { drafts }))
+    Ok(TypedResponse::from(DraftsReply { drafts }))
 }
 
 /// A request that identifies a draft.
@@ -309,35 +309,38 @@ pub struct ReviewReply {
     pub difference: ComparedReply,
 }
 
-async fn review(asked: RequestContext<'_>, request: DraftRequest) -> HandlerResult<ReviewReply> {
-    let found = find(&asked, request.draft).await?;
-    let difference = compare(&asked, &found.set, &found.definition, Vec::new()).await?;
-    Ok(Answer::from(ReviewReply {
+async fn review(context: RequestContext<'_>, request: DraftRequest) -> HandlerResult<ReviewReply> {
+    let found = find(&context, request.draft).await?;
+    let difference = compare(&context, &found.set, &found.definition, Vec::new()).await?;
+    Ok(TypedResponse::from(ReviewReply {
         definition: found.definition.clone(),
         draft: found.into(),
         difference,
     }))
 }
 
-async fn approve(asked: RequestContext<'_>, request: DraftRequest) -> HandlerResult<InForceReply> {
-    check_access(&asked, request.draft).await?;
-    let before = super::live(asked.parts).sets().await?;
+async fn approve(
+    context: RequestContext<'_>,
+    request: DraftRequest,
+) -> HandlerResult<InForceReply> {
+    check_access(&context, request.draft).await?;
+    let before = super::live(context.parts).sets().await?;
     let command = Command::Approve {
         draft: request.draft,
-        by: asked.identity.actor.to_string(),
+        by: context.identity.actor.to_string(),
     };
-    let carried = asked.propose::<Drafts>(&command).await?;
+    let proposed = context.propose::<Drafts>(&command).await?;
     let Outcome::InForce {
         set,
         version,
         is_new,
-    } = carried.outcome.map_err(refused)?
+    } = proposed.outcome.map_err(draft_problem)?
     else {
         unreachable!("an approval applies a version");
     };
     // Refresh so that the next read on this node sees the change.
-    let _ = super::live(asked.parts).set(&set, Some(version)).await;
-    let applied = super::read::find(&asked, &set, Some(version)).await?;
+    let _ = super::live(context.parts).set(&set, Some(version)).await;
+    let applied = super::read::find(&context, &set, Some(version)).await?;
     let (_, flags, warnings) = read_stored(&applied.definition)?;
     let switched_on = switched_on(before.get(&set), &flags);
     let reply = InForceReply {
@@ -348,19 +351,22 @@ async fn approve(asked: RequestContext<'_>, request: DraftRequest) -> HandlerRes
         switched_on,
         doubts: warnings,
     };
-    Ok(Answer::from(reply).replayed(carried.replayed))
+    Ok(TypedResponse::from(reply).replayed(proposed.replayed))
 }
 
-async fn withdraw(asked: RequestContext<'_>, request: DraftRequest) -> HandlerResult<()> {
+async fn withdraw(context: RequestContext<'_>, request: DraftRequest) -> HandlerResult<()> {
     let DraftRequest { draft } = request;
-    check_access(&asked, draft).await?;
-    carry_out(asked, Command::Withdraw { draft }).await
+    check_access(&context, draft).await?;
+    execute(context, Command::Withdraw { draft }).await
 }
 
-async fn carry_out(asked: RequestContext<'_>, command: Command) -> Result<Answer<()>, Problem> {
-    let carried = asked.propose::<Drafts>(&command).await?;
-    carried.outcome.map_err(refused)?;
-    Ok(Answer::from(()).replayed(carried.replayed))
+async fn execute(
+    context: RequestContext<'_>,
+    command: Command,
+) -> Result<TypedResponse<()>, Problem> {
+    let proposed = context.propose::<Drafts>(&command).await?;
+    proposed.outcome.map_err(draft_problem)?;
+    Ok(TypedResponse::from(()).replayed(proposed.replayed))
 }
 
 /// A request that identifies a flag set.
@@ -371,9 +377,9 @@ pub struct ProtectRequest {
     pub set: String,
 }
 
-async fn protect(asked: RequestContext<'_>, request: ProtectRequest) -> HandlerResult<()> {
+async fn protect(context: RequestContext<'_>, request: ProtectRequest) -> HandlerResult<()> {
     check_name(&request.set)?;
-    if asked.identity.actor == Actor::Anonymous {
+    if context.identity.actor == Actor::Anonymous {
         let detail = "protection requires API keys to identify users, but authentication is disabled on this node";
         return Err(Problem::bad_request(detail));
     }
@@ -381,13 +387,13 @@ async fn protect(asked: RequestContext<'_>, request: ProtectRequest) -> HandlerR
         set: request.set,
         is_protected: true,
     };
-    carry_out(asked, command).await
+    execute(context, command).await
 }
 
-async fn unprotect(asked: RequestContext<'_>, request: ProtectRequest) -> HandlerResult<()> {
+async fn unprotect(context: RequestContext<'_>, request: ProtectRequest) -> HandlerResult<()> {
     let command = Command::Protect {
         set: request.set,
         is_protected: false,
     };
-    carry_out(asked, command).await
+    execute(context, command).await
 }

@@ -52,7 +52,7 @@ const fn editing<T: Typed>(id: &'static str, summary: &'static str) -> Operation
     let reply = Reply::json::<InForceReply>("The active version.");
     Operation::change::<T>(Method::POST, id, WRITES, summary, reply)
         .with_body::<T>("The change.")
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
 }
 
 operations! {

@@ -121,8 +121,8 @@ fn shipped_effects(
     {
         let key = flag.key();
         let hold = current.holds.iter().find(|hold| hold.flag == key);
-        let held = hold.map(|hold| hold.before.clone());
-        let rules = held
+        let before_hold = hold.map(|hold| hold.before.clone());
+        let rules = before_hold
             .or_else(|| Some(rules_and_variants(&current.definition, key)?.0))
             .unwrap_or_default();
         let Some(Shipped {
@@ -134,14 +134,15 @@ fn shipped_effects(
             continue;
         };
         let written = rules_and_variants(&file.0, key).map(|(rules, _)| rules);
-        let is_kept = |new: &Value| *new == rules || hold.is_some_and(|hold| hold.rules == *new);
+        let is_unchanged =
+            |new: &Value| *new == rules || hold.is_some_and(|hold| hold.rules == *new);
         let default = file.1.get(key).and_then(Flag::default_variant);
         let replaces_overlay = |new: &Value| {
             hold.is_none()
                 && is_adopted(&rules, new, default).unwrap_or_else(|| adopts(&file.1, key, variant))
         };
         let is_served = match &written {
-            Some(new) => is_kept(new) || replaces_overlay(new),
+            Some(new) => is_unchanged(new) || replaces_overlay(new),
             None => hold.is_none() && adopts(&file.1, key, variant),
         };
         if is_served {
@@ -202,21 +203,21 @@ fn library_effects(
         .written(library)
         .left_out
         .iter()
-        .map(|one| one.flag.as_str())
+        .map(|omitted| omitted.flag.as_str())
         .collect();
     let withheld = Export::new(flags, definition, &current.holds, 0, library)
         .written
         .left_out;
     let effects = withheld
         .into_iter()
-        .filter(|one| !known.contains(one.flag.as_str()))
-        .map(|one| Effect {
-            is_loss: current.flags.get(&one.flag).is_some_and(Flag::is_on),
+        .filter(|omitted| !known.contains(omitted.flag.as_str()))
+        .map(|omitted| Effect {
+            is_loss: current.flags.get(&omitted.flag).is_some_and(Flag::is_on),
             reason: format!(
                 "is withheld from {library} clients, which use their own default: {}",
-                one.reason
+                omitted.reason
             ),
-            flag: one.flag,
+            flag: omitted.flag,
         });
     effects.collect()
 }

@@ -2,7 +2,7 @@
 
 use super::{READS, default_set, live};
 use holdfast_api::{
-    Answer, Problem, ProblemKind as P, RequestContext, Typed, backend::READ, operations,
+    Problem, ProblemKind as P, RequestContext, Typed, TypedResponse, backend::READ, operations,
     table::Operation,
 };
 use holdfast_flags::{ErrorCode, Step};
@@ -100,12 +100,12 @@ pub struct EvaluatedReply {
 }
 
 async fn evaluate(
-    asked: RequestContext<'_>,
+    request_context: RequestContext<'_>,
     request: EvaluateRequest,
     with_steps: bool,
-) -> Result<Answer<EvaluatedReply>, Problem> {
-    asked.check_name(&request.set)?;
-    let set = live(asked.parts)
+) -> Result<TypedResponse<EvaluatedReply>, Problem> {
+    request_context.check_name(&request.set)?;
+    let set = live(request_context.parts)
         .set(&request.set, request.at_least)
         .await?;
     let mut context = request.context.0;
@@ -117,22 +117,22 @@ async fn evaluate(
         *key = key.to_string().into();
     }
     let context = Value::Object(context);
-    let time = live(asked.parts).time();
-    let (answer, steps) = match with_steps {
+    let time = live(request_context.parts).time();
+    let (evaluation, steps) = match with_steps {
         true => set.explain(&request.flag, &context, time),
         false => (
-            live(asked.parts).expose(&set, &request.flag, &context),
+            live(request_context.parts).expose(&set, &request.flag, &context),
             Vec::new(),
         ),
     };
-    if let Some((ErrorCode::FlagNotFound, detail)) = answer.error {
+    if let Some((ErrorCode::FlagNotFound, detail)) = evaluation.error {
         return Err(Problem::new(P::NotFound, detail));
     }
-    Ok(Answer::from(EvaluatedReply {
-        value: answer.value.cloned(),
-        variant: answer.variant.map(str::to_owned),
-        reason: answer.reason.as_str().to_owned(),
-        error: answer.error.map(|(_, message)| message),
+    Ok(TypedResponse::from(EvaluatedReply {
+        value: evaluation.value.cloned(),
+        variant: evaluation.variant.map(str::to_owned),
+        reason: evaluation.reason.as_str().to_owned(),
+        error: evaluation.error.map(|(_, message)| message),
         version: set.version,
         steps: steps.iter().map(Step::to_string).collect(),
     }))
@@ -141,27 +141,27 @@ async fn evaluate(
 operations! {
     /// Evaluates a flag.
     Evaluate: EvaluateRequest => EvaluatedReply, at "/v1/flags/evaluate/{+flag}",
-        by |asked, request| evaluate(asked, request, false),
+        by |context, request| evaluate(context, request, false),
         Operation::read::<Self>(
             "flagsEvaluate",
             READS,
             "Evaluate a flag for a user",
             "The value.",
         )
-        .refusing(&[&[P::NotFound], READ])
+        .with_errors(&[&[P::NotFound], READ])
         .verb("eval", &[]),
         show: show_evaluate;
 
     /// Evaluates a flag and returns the evaluation steps.
     Explain: EvaluateRequest => EvaluatedReply, at "/v1/flags/explain/{+flag}",
-        by |asked, request| evaluate(asked, request, true),
+        by |context, request| evaluate(context, request, true),
         Operation::read::<Self>(
             "flagsExplain",
             READS,
             "Explain how a flag evaluates for a user",
             "The value and the evaluation steps.",
         )
-        .refusing(&[&[P::NotFound], READ])
+        .with_errors(&[&[P::NotFound], READ])
         .verb("explain", &[]),
         show: show_explain;
 }

@@ -6,8 +6,8 @@ use crate::{
     service::{self, Applied, definition_of},
 };
 use holdfast_api::{
-    Answer, Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, backend::READ,
-    list_request, operations, page::Position, table::Operation, time,
+    Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, TypedResponse,
+    backend::READ, list_request, operations, page::Position, table::Operation, time,
 };
 use holdfast_tables::Reader;
 use schemars::JsonSchema;
@@ -46,14 +46,14 @@ operations! {
             "Show the flag file of a set",
             "The flag file.",
         )
-        .refusing(&[&[P::NotFound], READ])
+        .with_errors(&[&[P::NotFound], READ])
         .verb("show", &[]),
         show: |reply| format!("{}\n", reply.definition.trim_end());
 
     /// Lists the flags of a set.
     List: ListFlagsRequest => FlagsReply, at "/v1/flags", by list,
         Operation::read::<Self>("flagsList", READS, "List the flags of a set", "The flags.")
-            .refusing(&[&[P::NotFound], READ])
+            .with_errors(&[&[P::NotFound], READ])
             .verb("list", &[]),
         header: "FLAG\tSTATE\tDEFAULT\tVARIANTS",
         show: show_list;
@@ -66,16 +66,19 @@ operations! {
             "List the versions of a set, newest first",
             "A page of versions.",
         )
-        .refusing(&[&[P::InvalidCursor], READ])
+        .with_errors(&[&[P::InvalidCursor], READ])
         .verb("history", &[]),
         header: "VERSION\tAPPLIED\tAUTHOR\tNOTE",
         show: show_history;
 }
 
-async fn handle_show(asked: RequestContext<'_>, request: ShowRequest) -> HandlerResult<ShowReply> {
-    asked.check_name(&request.set)?;
-    let found = find(&asked, &request.set, request.version).await?;
-    Ok(Answer::from(ShowReply {
+async fn handle_show(
+    context: RequestContext<'_>,
+    request: ShowRequest,
+) -> HandlerResult<ShowReply> {
+    context.check_name(&request.set)?;
+    let found = find(&context, &request.set, request.version).await?;
+    Ok(TypedResponse::from(ShowReply {
         set: request.set,
         version: found.version,
         definition: found.definition,
@@ -84,13 +87,13 @@ async fn handle_show(asked: RequestContext<'_>, request: ShowRequest) -> Handler
 
 /// Reads the given version of a set, or the latest.
 pub(super) async fn find(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     set: &str,
     version: Option<u64>,
 ) -> Result<Applied, Problem> {
     let name = set.to_owned();
     let read = move |reader: Reader<'_>| definition_of(reader, &name, version);
-    let found = asked.backend.read_tables(Consistency::Linearizable, read);
+    let found = context.backend.read_tables(Consistency::Linearizable, read);
     found.await?.ok_or_else(|| match version {
         None => no_set(set),
         Some(version) => {
@@ -132,9 +135,9 @@ pub struct FlagReply {
     pub has_rules: bool,
 }
 
-async fn list(asked: RequestContext<'_>, request: ListFlagsRequest) -> HandlerResult<FlagsReply> {
-    asked.check_name(&request.set)?;
-    let set = live(asked.parts).set(&request.set, None).await?;
+async fn list(context: RequestContext<'_>, request: ListFlagsRequest) -> HandlerResult<FlagsReply> {
+    context.check_name(&request.set)?;
+    let set = live(context.parts).set(&request.set, None).await?;
     let flags = set.flags.flags().map(|flag| FlagReply {
         flag: flag.key().to_owned(),
         is_on: flag.is_on(),
@@ -142,7 +145,7 @@ async fn list(asked: RequestContext<'_>, request: ListFlagsRequest) -> HandlerRe
         default_variant: flag.default_variant().map(str::to_owned),
         has_rules: flag.has_rules(),
     });
-    Ok(Answer::from(FlagsReply {
+    Ok(TypedResponse::from(FlagsReply {
         flags: flags.collect(),
     }))
 }
@@ -201,39 +204,39 @@ impl Position for VersionPosition {
 }
 
 async fn history(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: HistoryRequest,
 ) -> HandlerResult<HistoryReply> {
-    asked.check_name(&request.set)?;
+    context.check_name(&request.set)?;
     let set = request.set.clone();
     let read = move |reader: Reader<'_>, from: Option<VersionPosition>, limit| {
         service::history(reader, &set, from.map(|VersionPosition(last)| last), limit)
     };
-    let position = |one: &Applied| VersionPosition(one.version);
-    let most = service::MAX_VERSIONS as usize;
-    let (found, next) = asked.list(&request.list(), most, read, position).await?;
-    let versions = found.into_iter().map(|one| VersionReply {
-        version: one.version,
-        applied_at: time::format(one.at),
-        author: one.author,
-        note: one.note,
+    let position = |applied: &Applied| VersionPosition(applied.version);
+    let limit = service::MAX_VERSIONS as usize;
+    let (found, next) = context.list(&request.list(), limit, read, position).await?;
+    let versions = found.into_iter().map(|applied| VersionReply {
+        version: applied.version,
+        applied_at: time::format(applied.at),
+        author: applied.author,
+        note: applied.note,
     });
     let reply = HistoryReply {
         versions: versions.collect(),
         next: next.clone(),
     };
-    Ok(Answer::from(reply).then(next))
+    Ok(TypedResponse::from(reply).then(next))
 }
 
 fn show_history(reply: &HistoryReply) -> String {
     let mut text = String::new();
-    for one in &reply.versions {
+    for entry in &reply.versions {
         let VersionReply {
             version,
             applied_at,
             author,
             note,
-        } = one;
+        } = entry;
         let _ = writeln!(text, "{version}\t{applied_at}\t{author}\t{note}");
     }
     text

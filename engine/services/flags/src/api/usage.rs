@@ -73,14 +73,14 @@ operations! {
     /// Counts evaluations.
     ShowUsage: ListFlagsRequest => FlagUsageReply, at "/v1/flags/usage", by show_usage,
         Operation::read::<Self>("flagsUsage", READS, "Count evaluations by flag and variant", "The counts.")
-            .refusing(&[&[P::NotFound], READ]).verb("usage", &[]),
+            .with_errors(&[&[P::NotFound], READ]).verb("usage", &[]),
         header: "FLAG\tVARIANT\tEVALUATIONS\tBULK\tLAST",
         show: |reply| show::columns(&reply.variants, &["flag", "variant", "evaluations", "bulk_evaluations", "last_evaluated_at"]);
 
     /// Lists stale flags.
     ListStale: StaleFlagsRequest => StaleFlagsReply, at "/v1/flags/stale", by list_stale,
         Operation::read::<Self>("flagsStale", READS, "List flags that are unused or always have the same result", "The flags.")
-            .refusing(&[&[P::NotFound], READ]).verb("stale", &[]),
+            .with_errors(&[&[P::NotFound], READ]).verb("stale", &[]),
         show: |reply| {
             let warnings = reply.warnings.iter().map(|warning| format!("warning: {warning}\n"));
             show::columns(&reply.flags, &["flag", "reason"]) + &warnings.collect::<String>()
@@ -110,12 +110,12 @@ async fn show_usage(
     request: ListFlagsRequest,
 ) -> HandlerResult<FlagUsageReply> {
     let (_, stored) = load(&context, &request.set).await?;
-    let variants = stored.into_iter().map(|one| VariantUsage {
-        flag: one.flag,
-        variant: Some(one.variant).filter(|name| !name.is_empty()),
-        evaluations: one.counts.single,
-        bulk_evaluations: one.counts.bulk,
-        last_evaluated_at: one.evaluated_at.map(time::format),
+    let variants = stored.into_iter().map(|entry| VariantUsage {
+        flag: entry.flag,
+        variant: Some(entry.variant).filter(|name| !name.is_empty()),
+        evaluations: entry.counts.single,
+        bulk_evaluations: entry.counts.bulk,
+        last_evaluated_at: entry.evaluated_at.map(time::format),
     });
     Ok(FlagUsageReply {
         variants: variants.collect(),
@@ -127,7 +127,7 @@ async fn show_usage(
 fn definition_at(reader: Reader<'_>, set: &str, time: u64) -> Result<Option<String>, SqlError> {
     let history = service::history(reader, set, None, MAX_VERSIONS as usize)?;
     let oldest = history.last().filter(|oldest| oldest.version > 1);
-    let Some(active) = history.iter().find(|one| one.at <= time).or(oldest) else {
+    let Some(active) = history.iter().find(|applied| applied.at <= time).or(oldest) else {
         return Ok(None);
     };
     Ok(
@@ -180,7 +180,7 @@ async fn list_stale(
         .collect();
     if stored
         .iter()
-        .any(|one| one.counts.bulk > 0 && one.updated_at >= cutoff)
+        .any(|entry| entry.counts.bulk > 0 && entry.updated_at >= cutoff)
     {
         warnings.push("some clients request all flags at once, and may use any of them".to_owned());
     }
@@ -198,7 +198,7 @@ async fn list_stale(
 fn stale(old: &FlagSet, current: &FlagSet, stored: &[Stored], cutoff: u64) -> Vec<StaleFlag> {
     let changed: BTreeSet<String> = difference(old, current, &[], 0)
         .into_iter()
-        .map(|one| one.flag)
+        .map(|entry| entry.flag)
         .collect();
     let needed: BTreeSet<&str> = current
         .flags()
@@ -208,11 +208,11 @@ fn stale(old: &FlagSet, current: &FlagSet, stored: &[Stored], cutoff: u64) -> Ve
         .flags()
         .filter(|flag| !changed.contains(flag.key()) && !needed.contains(flag.key()));
     let stale = unchanged.filter_map(|flag| {
-        let rest = &stored[stored.partition_point(|one| one.flag.as_str() < flag.key())..];
-        let own = || rest.iter().take_while(|one| one.flag == flag.key());
-        let recent: Vec<&Stored> = own().filter(|one| one.updated_at >= cutoff).collect();
+        let rest = &stored[stored.partition_point(|entry| entry.flag.as_str() < flag.key())..];
+        let own = || rest.iter().take_while(|entry| entry.flag == flag.key());
+        let recent: Vec<&Stored> = own().filter(|entry| entry.updated_at >= cutoff).collect();
         let reason = match recent[..] {
-            _ if own().all(|one| one.evaluated_at < Some(cutoff)) => "not evaluated".to_owned(),
+            _ if own().all(|entry| entry.evaluated_at < Some(cutoff)) => "not evaluated".to_owned(),
             [only] if only.variant.is_empty() => "always the caller's default".to_owned(),
             [only] => format!("always `{}`", only.variant),
             _ => return None,

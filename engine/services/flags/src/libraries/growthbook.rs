@@ -2,7 +2,7 @@
 
 use crate::{
     api::live,
-    audience::{News, listen},
+    audience::{EventFormat, listen},
     ofrep::{finish, json_body, tagged},
 };
 use holdfast_api::{
@@ -65,8 +65,8 @@ pub(super) async fn evaluate(mut call: Call<'_>) -> Result<Response<ReplyBody>, 
     let flags = live(call.parts);
     let set = flags.set(&name, None).await?;
     let mut features = Map::new();
-    for (flag, answer) in flags.evaluate_all(&set, &context) {
-        let Some((value, variant)) = answer.value.zip(answer.variant) else {
+    for (flag, evaluation) in flags.evaluate_all(&set, &context) {
+        let Some((value, variant)) = evaluation.value.zip(evaluation.variant) else {
             continue;
         };
         let track = match set.enrolling(flag, &context, flags.time()) {
@@ -100,6 +100,6 @@ pub(super) async fn events(call: Call<'_>) -> Result<Response<ReplyBody>, Proble
         live(call.parts),
         name,
         known,
-        News::Events(Some("features-updated"), |_| String::new()),
+        EventFormat::Events(Some("features-updated"), |_| String::new()),
     )
 }

@@ -87,7 +87,8 @@ impl Selection {
             features.retain(|feature| {
                 let project = feature["project"].as_str().unwrap_or("default");
                 let name = feature["name"].as_str().unwrap_or_default();
-                (self.projects.is_empty() || self.projects.iter().any(|wanted| wanted == project))
+                (self.projects.is_empty()
+                    || self.projects.iter().any(|selected| selected == project))
                     && name.starts_with(self.prefix.as_deref().unwrap_or_default())
             });
         }
@@ -192,7 +193,7 @@ pub(super) async fn frontend(mut call: Call<'_>) -> Result<Response<ReplyBody>, 
     let (context, time) = (Value::Object(typed.collect()), flags.time());
 
     let toggles = set.flags.flags().filter_map(|flag| {
-        let mut toggle = set.flags.unleash_toggle(flag, &context, time, &set.draws)?;
+        let mut toggle = set.flags.unleash_toggle(flag, &context, time, &set.rng)?;
         if set.enrolling(flag, &context, time).is_some() {
             toggle["impressionData"] = true.into();
         }
@@ -239,9 +240,9 @@ struct Uses {
 impl Uses {
     /// Returns the number of uses of each variant of a flag, and of none.
     fn by_variant<'f>(&self, flag: &'f Flag) -> Vec<(Option<&'f str>, u64)> {
-        let with_value = |wanted: bool| {
+        let with_value = |expected: bool| {
             flag.variants()
-                .find(|(_, value)| **value == wanted)
+                .find(|(_, value)| **value == expected)
                 .map(|(name, _)| name)
         };
         if with_value(true).is_some() {

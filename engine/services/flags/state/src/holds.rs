@@ -109,12 +109,12 @@ pub(crate) fn admitted<'d>(
     definition: &'d str,
 ) -> Result<Cow<'d, str>, Fault<FlagsError>> {
     let holds = of_set(reader, set)?;
-    let definition = kept(&holds, definition).map_err(Fault::Refused)?;
+    let definition = with_holds(&holds, definition).map_err(Fault::Refused)?;
     let sql = "SELECT flag, holder, rules FROM flag_ended_holds WHERE set_name = ?1 ORDER BY flag, holder";
     let ended = reader.all(sql, params![set], |row| {
         Ok((row.get(0)?, row.get(1)?, row.get(2)?))
     })?;
-    for of_flag in ended.chunk_by(|one: &(String, String, String), other| one.0 == other.0) {
+    for of_flag in ended.chunk_by(|left: &(String, String, String), other| left.0 == other.0) {
         let is_free = holds.iter().all(|hold| hold.flag != of_flag[0].0);
         let own = rules_and_variants(&definition, &of_flag[0].0)
             .filter(|_| is_free)
@@ -134,7 +134,7 @@ pub(crate) fn admitted<'d>(
 
 /// Returns the file with the rules of `holds` applied. Each held flag must have either its original or its held rules.
 #[doc(hidden)]
-pub fn kept<'d>(holds: &[Hold], definition: &'d str) -> Result<Cow<'d, str>, FlagsError> {
+pub fn with_holds<'d>(holds: &[Hold], definition: &'d str) -> Result<Cow<'d, str>, FlagsError> {
     let mut definition = Cow::Borrowed(definition);
     for hold in holds {
         let has_variants = |own: &Value| {
@@ -192,7 +192,7 @@ pub fn pauses(
         ))
     })?;
     let runs: Vec<(u64, bool)> = states
-        .chunk_by(|one, next| one.1 == next.1)
+        .chunk_by(|state, next| state.1 == next.1)
         .map(|run| run[0])
         .collect();
     let off = runs.iter().enumerate().filter(|(_, (_, is_off))| *is_off);
@@ -298,7 +298,7 @@ impl Edit<'_> {
     }
 
     /// Prepends rules to flags and holds those flags. `terms` is passed to the
-    /// [exposure callback](crate::LiveFlags::tell).
+    /// [exposure callback](crate::LiveFlags::set_witness).
     ///
     /// # Errors
     /// Returns a message explaining why the flags cannot be held.

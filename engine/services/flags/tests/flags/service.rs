@@ -27,8 +27,8 @@ const FILE: &str = r#"{
   }
 }"#;
 
-fn write(folder: &Path, name: &str, text: &str) -> String {
-    let path = folder.join(name);
+fn write(directory: &Path, name: &str, text: &str) -> String {
+    let path = directory.join(name);
     fs::write(&path, text).expect("a file");
     path.display().to_string()
 }
@@ -38,12 +38,12 @@ fn a_flag_file_is_applied_changed_and_taken_back() {
     let Some(engine) = Engine::start("flags") else {
         return;
     };
-    let folder = tempfile::tempdir().expect("a folder");
-    let file = write(folder.path(), "flags.json", FILE);
+    let directory = tempfile::tempdir().expect("a folder");
+    let file = write(directory.path(), "flags.json", FILE);
     let flags = |words: &[&str]| engine.out(&[&["flags"], words].concat());
-    let refused = |words: &[&str]| engine.refused(&[&["flags"], words].concat()).1;
+    let rejected = |words: &[&str]| engine.run_failing(&[&["flags"], words].concat()).1;
     let eval = |context: &str| flags(&["eval", "banner", "--context", context]);
-    assert!(refused(&["eval", "banner"]).contains("flag set `default` not found"));
+    assert!(rejected(&["eval", "banner"]).contains("flag set `default` not found"));
     assert_eq!(
         flags(&["apply", &file]),
         "version 1 of `default` is active: 2 flags\n"
@@ -55,18 +55,18 @@ fn a_flag_file_is_applied_changed_and_taken_back() {
     assert_eq!(eval("country=NL"), "true\n");
     assert_eq!(eval(r#"{"country": "DE"}"#), "false\n");
     assert_eq!(flags(&["eval", "color"]), "0000ff\n");
-    let why = flags(&["explain", "banner", "--context", "targetingKey=u1"]);
+    let reason = flags(&["explain", "banner", "--context", "targetingKey=u1"]);
     for part in [
         "country is missing",
         " is false",
         "`banneru1` is in bucket",
         "version 1",
     ] {
-        assert!(why.contains(part), "{part}: {why}");
+        assert!(reason.contains(part), "{part}: {reason}");
     }
     // Twice as many, and nobody loses it.
     let more = FILE.replace("[\"on\", 10], [\"off\", 90]", "[\"on\", 20], [\"off\", 80]");
-    let more = write(folder.path(), "more.json", &more);
+    let more = write(directory.path(), "more.json", &more);
     let difference = flags(&["diff", &more]);
     assert!(difference.starts_with("banner changed\n"), "{difference}");
     assert!(
@@ -75,14 +75,14 @@ fn a_flag_file_is_applied_changed_and_taken_back() {
     );
     assert_eq!(flags(&["diff", &file]), "no difference\n");
     flags(&["apply", &more, "--note", "20 %", "--from-version", "1"]);
-    assert!(refused(&["apply", &file, "--from-version", "1"]).contains("is now at version 2"));
+    assert!(rejected(&["apply", &file, "--from-version", "1"]).contains("is now at version 2"));
     flags(&["off", "banner"]);
     assert_eq!(eval("country=NL"), "the client's default value\n");
     assert!(
         flags(&["show"]).contains("DISABLED"),
         "the rest is as it was written"
     );
-    assert!(refused(&["off", "baner"]).contains("flag `baner` not found"));
+    assert!(rejected(&["off", "baner"]).contains("flag `baner` not found"));
     let history = flags(&["history"]);
     let notes: Vec<&str> = history
         .lines()
@@ -97,18 +97,18 @@ fn a_flag_file_is_applied_changed_and_taken_back() {
         state.starts_with("banner\ton\toff, with rules\toff on\n"),
         "{state}"
     );
-    let wrong = FILE.replace("\"in\"", "\"is_in\"");
-    let wrong = refused(&["apply", &write(folder.path(), "wrong.json", &wrong)]);
+    let invalid = FILE.replace("\"in\"", "\"is_in\"");
+    let invalid = rejected(&["apply", &write(directory.path(), "wrong.json", &invalid)]);
     assert!(
-        wrong.contains("line 7: flags.banner.targeting.if[0].is_in: unknown operator"),
-        "{wrong}"
+        invalid.contains("line 7: flags.banner.targeting.if[0].is_in: unknown operator"),
+        "{invalid}"
     );
     // Words of the command line have the types that programs send.
     let typed = r#"{"flags": {"a": {"variants": {"true": "yes", "false": "no"}, "targeting": {"===": [{"var": "vip"}, true]}}}}"#;
-    let typed = write(folder.path(), "typed.json", typed);
+    let typed = write(directory.path(), "typed.json", typed);
     flags(&["apply", &typed, "--set", "typed"]);
-    let asked = ["eval", "a", "--set", "typed", "--context", "vip=true"];
-    assert_eq!(flags(&asked), "yes\n");
+    let eval_args = ["eval", "a", "--set", "typed", "--context", "vip=true"];
+    assert_eq!(flags(&eval_args), "yes\n");
     flags(&["apply", &file, "--set", "staging"]);
     assert_eq!(flags(&["eval", "color", "--set", "staging"]), "0000ff\n");
 }
@@ -118,9 +118,9 @@ fn files_of_other_systems_are_applied_as_they_are() {
     let Some(engine) = Engine::start("flags-formats") else {
         return;
     };
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a folder");
     let apply = |name: &str, text: &str| {
-        let file = write(folder.path(), name, text);
+        let file = write(directory.path(), name, text);
         engine.out(&["flags", "apply", &file]);
     };
     let eval =
@@ -142,28 +142,29 @@ flags:
     apply("flags.yaml", yaml);
     assert_eq!(eval("page", "email=ann@example.org"), "true\n");
     assert_eq!(eval("page", "email=bo@example.com"), "false\n");
-    let wrong = write(
-        folder.path(),
+    let invalid = write(
+        directory.path(),
         "wrong.yaml",
         &yaml.replace("variant_of: search", "variant_of: page"),
     );
-    let wrong = engine.refused(&["flags", "apply", &wrong]).1;
+    let invalid = engine.run_failing(&["flags", "apply", &invalid]).1;
     assert!(
-        wrong.contains("line 12: flags.page.targeting") && wrong.contains("circular dependency"),
-        "{wrong}"
+        invalid.contains("line 12: flags.page.targeting")
+            && invalid.contains("circular dependency"),
+        "{invalid}"
     );
     let unleash = json!({"version": 2, "features": [{"name": "banner", "enabled": true, "strategies": [
         {"name": "default", "constraints": [{"contextName": "country", "operator": "IN", "values": ["NL", 7]}]},
         {"name": "flexibleRollout", "parameters": {"rollout": 0}},
     ]}]});
     let half = write(
-        folder.path(),
+        directory.path(),
         "half.json",
         &unleash
             .to_string()
             .replace("\"rollout\":0", "\"rollout\":0.5"),
     );
-    let half = engine.refused(&["flags", "apply", &half]).1;
+    let half = engine.run_failing(&["flags", "apply", &half]).1;
     assert!(half.contains("rollout: must be an integer"), "{half}");
     apply("unleash.json", &unleash.to_string());
     assert_eq!(eval("banner", "country=NL"), "true\n");
@@ -188,20 +189,20 @@ fn files_and_requests_that_would_be_misread_are_rejected() {
     let Some(engine) = Engine::start("flags-strict") else {
         return;
     };
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a folder");
     let rollout = json!({"name": "flexibleRollout", "parameters": {"rollout": "50"}});
     let feature = |name| json!({"name": name, "enabled": true, "strategies": [rollout]});
     let file = json!({"features": [feature("shop.a"), feature("mail.a")]});
     engine.out(&[
         "flags",
         "apply",
-        &write(folder.path(), "flags.json", &file.to_string()),
+        &write(directory.path(), "flags.json", &file.to_string()),
     ]);
 
     let encrypted = r#"{"status": 200, "features": {}, "encryptedFeatures": "AA==.AA=="}"#;
-    let encrypted = write(folder.path(), "encrypted.json", encrypted);
+    let encrypted = write(directory.path(), "encrypted.json", encrypted);
     for command in ["apply", "propose", "diff"] {
-        let (_, error) = engine.refused(&["flags", command, &encrypted]);
+        let (_, error) = engine.run_failing(&["flags", command, &encrypted]);
         assert!(error.contains("encryptedFeatures"), "{error}");
     }
 
@@ -237,13 +238,13 @@ fn somebody_else_approves_a_change_of_a_protected_set() {
     let Some(engine) = Engine::start("flags-drafts") else {
         return;
     };
-    let folder = tempfile::tempdir().expect("a folder");
-    let file = write(folder.path(), "flags.json", FILE);
+    let directory = tempfile::tempdir().expect("a folder");
+    let file = write(directory.path(), "flags.json", FILE);
     let flags = |words: &[&str]| engine.out(&[&["flags"], words].concat());
     assert!(flags(&["propose", &file, "--note", "the banner"]).starts_with("draft 1: "));
     assert!(
         engine
-            .refused(&["flags", "eval", "color"])
+            .run_failing(&["flags", "eval", "color"])
             .1
             .contains("flag set `default` not found")
     );
@@ -258,14 +259,14 @@ fn somebody_else_approves_a_change_of_a_protected_set() {
     assert_eq!(flags(&["drafts"]), "");
     // Of two drafts from one version, only one comes into force.
     for (number, color) in [("2", "00ff00"), ("3", "ff00ff")] {
-        let file = write(folder.path(), "new.json", &FILE.replace("0000ff", color));
+        let file = write(directory.path(), "new.json", &FILE.replace("0000ff", color));
         assert!(flags(&["propose", &file]).starts_with(&format!("draft {number}: ")));
     }
     flags(&["approve", "3"]);
-    let late = engine.refused(&["flags", "approve", "2"]).1;
+    let late = engine.run_failing(&["flags", "approve", "2"]).1;
     assert!(late.contains("is now at version 2"), "{late}");
     flags(&["withdraw", "2"]);
-    let nobody = engine.refused(&["flags", "protect", "default"]).1;
+    let nobody = engine.run_failing(&["flags", "protect", "default"]).1;
     assert!(
         nobody.contains("requires API keys to identify users"),
         "{nobody}"
@@ -273,12 +274,12 @@ fn somebody_else_approves_a_change_of_a_protected_set() {
 }
 
 #[test]
-fn all_nodes_know_a_change_and_who_listens_is_told() {
+fn all_nodes_know_a_change_and_listeners_are_notified() {
     let Some(mut nodes) = Engine::cluster("flags-cluster", 3) else {
         return;
     };
-    let folder = tempfile::tempdir().expect("a folder");
-    let file = write(folder.path(), "flags.json", FILE);
+    let directory = tempfile::tempdir().expect("a folder");
+    let file = write(directory.path(), "flags.json", FILE);
     nodes[0].out(&["flags", "apply", &file, "--set", "shop"]);
     let mut stream = TcpStream::connect(("127.0.0.1", nodes[1].port)).expect("it listens");
     let head = "GET /ofrep/v1/events?set=shop HTTP/1.1\r\nhost: a\r\nconnection: close\r\naccept: text/event-stream\r\n\r\n";
@@ -288,12 +289,12 @@ fn all_nodes_know_a_change_and_who_listens_is_told() {
         .map(|line| line.expect("a line"));
     assert!(lines.any(|line| line.is_empty()), "the end of the head");
     nodes[2].out(&["flags", "off", "banner", "--set", "shop"]);
-    let told = lines
+    let event = lines
         .find(|line| line.contains("refetchEvaluation"))
         .expect("an event");
     assert!(
-        told.contains("refetchEvaluation") && told.contains("\"etag\":\"2\""),
-        "{told}"
+        event.contains("refetchEvaluation") && event.contains("\"etag\":\"2\""),
+        "{event}"
     );
     for node in &nodes {
         let words = [
@@ -310,7 +311,8 @@ fn all_nodes_know_a_change_and_who_listens_is_told() {
         assert!(node.out(&words).contains("the client's default value"));
     }
     let later = ["flags", "eval", "banner", "--set", "shop"];
-    let later = nodes[0].refused(&[&later[..], &["--at-least", "9", "--timeout", "1s"]].concat());
+    let later =
+        nodes[0].run_failing(&[&later[..], &["--at-least", "9", "--timeout", "1s"]].concat());
     assert!(
         later.1.contains("latest version of the flag set is 2"),
         "{later:?}"
@@ -333,7 +335,7 @@ fn is_hashed_otherwise(case: &Value, is_python: bool) -> bool {
 }
 
 #[test]
-fn official_providers_give_the_right_answers() {
+fn official_providers_give_the_right_results() {
     if holdfast_fixtures::left_out() {
         return;
     }
@@ -350,16 +352,16 @@ fn official_providers_give_the_right_answers() {
     let Some(engine) = Engine::start("flags-openfeature") else {
         return;
     };
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a folder");
     let data = fs::read_to_string(data).expect("a readable file");
     let data: Value = serde_json::from_str(&data).expect("JSON");
-    let set = write(folder.path(), "set.json", &data["flagSet"].to_string());
+    let set = write(directory.path(), "set.json", &data["flagSet"].to_string());
     engine.out(&["flags", "apply", &set]);
     let cases = data["cases"].as_array().expect("cases").clone();
     let scripts = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
     let port = engine.port.to_string();
-    let ask = |is_python: bool, face: &str, cases: &[Value]| {
-        let file = write(folder.path(), "cases.json", &json!(cases).to_string());
+    let evaluate = |is_python: bool, face: &str, cases: &[Value]| {
+        let file = write(directory.path(), "cases.json", &json!(cases).to_string());
         let mut command = match is_python {
             true => Command::new(python.join("bin/python3")),
             false => Command::new("node"),
@@ -378,8 +380,8 @@ fn official_providers_give_the_right_answers() {
     let all = format!("{} right\n", cases.len());
     for is_python in [true, false] {
         for face in ["ofrep", "flagd"] {
-            let (told, errors) = ask(is_python, face, &cases);
-            assert_eq!(told, all, "{face}, Python: {is_python}: {errors}");
+            let (output, errors) = evaluate(is_python, face, &cases);
+            assert_eq!(output, all, "{face}, Python: {is_python}: {errors}");
         }
     }
     let own: Vec<Value> = cases
@@ -387,30 +389,34 @@ fn official_providers_give_the_right_answers() {
         .filter(|case| !is_hashed_otherwise(case, false))
         .cloned()
         .collect();
-    let (told, errors) = ask(false, "in-process", &own);
-    assert_eq!(told, format!("{} right\n", own.len()), "{errors}");
+    let (output, errors) = evaluate(false, "in-process", &own);
+    assert_eq!(output, format!("{} right\n", own.len()), "{errors}");
     // The evaluator for Python is not given the flags with percentages.
     let own: Vec<Value> = cases
         .iter()
         .filter(|case| !is_hashed_otherwise(case, true))
         .cloned()
         .collect();
-    let (told, errors) = ask(true, "in-process", &own);
-    assert_eq!(told, format!("{} right\n", own.len()), "{errors}");
+    let (output, errors) = evaluate(true, "in-process", &own);
+    assert_eq!(output, format!("{} right\n", own.len()), "{errors}");
     // Nor does it get any that come later.
     let mut follower = Command::new(python.join("bin/python3"));
     let follower = follower.arg(scripts.join("follower.py")).arg(&port);
     let mut follower = follower.stdout(Stdio::piped()).spawn().expect("it runs");
-    let told = follower.stdout.take().expect("it is piped");
-    let told = BufReader::new(told).lines();
-    let mut told = told.map(|line| line.expect("a line"));
-    assert!(told.next().is_some_and(|flags| !flags.contains("rollout")));
+    let output = follower.stdout.take().expect("it is piped");
+    let output = BufReader::new(output).lines();
+    let mut output = output.map(|line| line.expect("a line"));
+    assert!(
+        output
+            .next()
+            .is_some_and(|flags| !flags.contains("rollout"))
+    );
     engine.out(&[
         "flags",
         "apply",
-        &write(folder.path(), "rollout.json", FILE),
+        &write(directory.path(), "rollout.json", FILE),
     ]);
-    assert_eq!(told.next().as_deref(), Some("color"));
+    assert_eq!(output.next().as_deref(), Some("color"));
     follower.kill().expect("it runs");
     follower.wait().expect("it is our child");
 }
@@ -420,8 +426,14 @@ fn a_retry_returns_the_first_reply_after_the_flag_is_removed() {
     let Some(engine) = Engine::start("flags") else {
         return;
     };
-    let folder = tempfile::tempdir().expect("a folder");
-    let apply = |text| engine.out(&["flags", "apply", &write(folder.path(), "flags.json", text)]);
+    let directory = tempfile::tempdir().expect("a folder");
+    let apply = |text| {
+        engine.out(&[
+            "flags",
+            "apply",
+            &write(directory.path(), "flags.json", text),
+        ])
+    };
     let switch_off = |key| {
         let headers = [
             ("Content-Type", "application/json"),

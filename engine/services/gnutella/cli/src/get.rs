@@ -3,7 +3,7 @@
 use super::{Failure, Node, counted, word};
 use clap::Args;
 use holdfast_api::units::{format_bytes, format_duration, parse_duration};
-use holdfast_cli::os::files::{Draft, is_folder, is_taken, real_path};
+use holdfast_cli::os::files::{Draft, is_directory, is_taken, real_path};
 use holdfast_client::{Call, Effect};
 use holdfast_gnutella_service::{
     DownloadState, DownloadStatus, Magnet, Sha1, SourceState,
@@ -53,7 +53,7 @@ struct Got {
 impl Get {
     pub(super) async fn run(self, node: &Node) -> Result<(), Failure> {
         let (hash, out) = (self.file.hash, self.out.clone().unwrap_or_default());
-        let named = self.out.clone().filter(|out| !is_folder(out));
+        let named = self.out.clone().filter(|out| !is_directory(out));
         match named.as_ref().map(|out| out.as_os_str().as_encoded_bytes()) {
             Some(b"-") => {
                 return Err(Failure::Invalid(
@@ -141,7 +141,7 @@ impl Get {
             hash: status.hash.clone(),
             wait: true,
         };
-        let (mut active_at, mut has_told) = (host.now(), false);
+        let (mut active_at, mut has_notified) = (host.now(), false);
         while !status.state.is_over() && host.now().since(active_at) < self.wait {
             if is_watched {
                 eprint!("\r\x1b[K{}", progress(&status));
@@ -150,7 +150,7 @@ impl Get {
             status = node.client.ask::<GetDownload>(&query).await?;
             if status.state == DownloadState::Queued
                 && !is_watched
-                && !std::mem::replace(&mut has_told, true)
+                && !std::mem::replace(&mut has_notified, true)
             {
                 eprintln!("queued behind other downloads on the node");
             }
@@ -173,7 +173,7 @@ impl Get {
             Some(format!("\n  {}: {}", source.address, source.note.as_ref()?))
         });
         let notes = String::from_iter(notes.take(10));
-        let what = match status.sources.is_empty() {
+        let reason = match status.sources.is_empty() {
             true if node
                 .client
                 .ask::<api::Peers>(&api::Nothing {})
@@ -188,7 +188,7 @@ impl Get {
         };
         Err(Failure::Incomplete(status.error.clone().unwrap_or_else(|| {
             let (wait, hash) = (format_duration(self.wait), &status.hash);
-            format!("{what} in {wait}. The node keeps trying: rerun this command, or cancel with `engine gnutella downloads \
+            format!("{reason} in {wait}. The node keeps trying: rerun this command, or cancel with `engine gnutella downloads \
              --remove {hash}`{notes}")
         })))
     }
@@ -217,10 +217,10 @@ async fn copy(node: &Node, hash: Sha1, draft: &mut Draft) -> Result<u64, Failure
         .await
         .map_err(|_| broken())?
     {
-        let piece = frame.map_err(|_| broken())?.into_data().unwrap_or_default();
-        hasher.update(&piece);
-        draft.write(&piece)?;
-        bytes += piece.len() as u64;
+        let chunk = frame.map_err(|_| broken())?.into_data().unwrap_or_default();
+        hasher.update(&chunk);
+        draft.write(&chunk)?;
+        bytes += chunk.len() as u64;
     }
     if Sha1(hasher.finalize().into()) != hash {
         let remedy =

@@ -18,7 +18,7 @@ use std::{
 };
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
-const TELL_EVERY: Duration = Duration::from_secs(5);
+const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Share a directory, file or blob with the whole network, or list the shares
 #[derive(Debug, Args)]
@@ -94,17 +94,17 @@ fn text_of(path: &Path) -> Result<String, Failure> {
 /// Waits until the node has hashed the files of a share.
 async fn scanned(node: &Node, mut status: ShareStatus) -> Result<ShareStatus, Failure> {
     let host = node.client.host();
-    let mut progress = Progress::every(host, TELL_EVERY);
+    let mut progress = Progress::every(host, REPORT_INTERVAL);
     while status.is_scanning {
         host.sleep(LOOK_EVERY).await;
         let all = node.client.ask::<Shares>(&Nothing {}).await?.items;
         let same = all
             .into_iter()
-            .find(|one| (&one.path, &one.blob) == (&status.path, &status.blob));
+            .find(|share| (&share.path, &share.blob) == (&status.path, &status.blob));
         status = same.ok_or_else(|| {
             Failure::Incomplete("the share was removed during the scan".to_owned())
         })?;
-        progress.tell(format_args!(
+        progress.report(format_args!(
             "{} left to hash",
             format_bytes(status.unhashed_bytes)
         ));

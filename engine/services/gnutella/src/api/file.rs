@@ -4,14 +4,16 @@ use super::{READS, hash_of, service};
 use crate::{Sha1, download::read_part};
 use holdfast_api::{
     BrokenOff, Problem, ProblemKind as P, Query, ReplyBody,
-    table::{Access, Call, Effect, Head, Kind, Operation, Parameter, Path, Place, Reply},
+    table::{
+        Access, Call, Effect, Head, Kind, Operation, Parameter, ParameterLocation, Path, Reply,
+    },
 };
 use holdfast_host::Entry;
 use http::{HeaderValue, Method, Response, header};
 use std::{path::PathBuf, time::Duration};
 use tokio::sync::mpsc;
 
-const PIECE_BYTES: u64 = 256 << 10;
+const CHUNK_BYTES: u64 = 256 << 10;
 /// Timeout for writing one chunk to the client.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -20,7 +22,7 @@ pub(super) const PATHS: &[Path] = &[Path {
     label: "gnutella",
     parameters: &[Parameter {
         name: "hash",
-        place: Place::Path,
+        place: ParameterLocation::Path,
         kind: Kind::Text,
         about: "The SHA-1 of the file.",
     }],
@@ -62,17 +64,17 @@ async fn send(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
             "the file is no longer on the node: download it again",
         ));
     };
-    let (listener, (pieces, body)) = (call.backend.listeners.admit()?, mpsc::channel(2));
+    let (listener, (chunks, body)) = (call.backend.listeners.admit()?, mpsc::channel(2));
     node.shared().spawn("gnutella-file", async move {
         let _listener = listener;
-        for start in (0..bytes).step_by(PIECE_BYTES as usize) {
-            let (path, span) = (path.clone(), (start, bytes.min(start + PIECE_BYTES)));
-            let piece = host
+        for start in (0..bytes).step_by(CHUNK_BYTES as usize) {
+            let (path, span) = (path.clone(), (start, bytes.min(start + CHUNK_BYTES)));
+            let chunk = host
                 .blocking(move |disk| read_part(disk, &path, span))
                 .await;
             let sent = host.timeout(
                 WRITE_TIMEOUT,
-                pieces.send(piece.map(Into::into).map_err(|_| BrokenOff)),
+                chunks.send(chunk.map(Into::into).map_err(|_| BrokenOff)),
             );
             if !matches!(sent.await, Ok(Ok(()))) {
                 return;

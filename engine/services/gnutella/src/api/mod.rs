@@ -11,7 +11,7 @@ use crate::{
     Share, ShareStatus, SharedEntry,
 };
 use holdfast_api::{
-    Answer, Carrying, Parts, Problem, ProblemKind as P, RequestContext, Scope, Typed,
+    HandlerFuture, Parts, Problem, ProblemKind as P, RequestContext, Scope, Typed, TypedResponse,
     call::cut,
     operations,
     page::{ListRequest, Page, PageRequest, Position},
@@ -71,22 +71,22 @@ fn service(parts: &Parts) -> Result<&Gnutella, Problem> {
 }
 
 /// Turns a function of the Gnutella node into a handler.
-fn on_node<'a, Q: Send + 'a, R, T: Into<Answer<R>>, E: Into<Problem>, F>(
+fn on_node<'a, Q: Send + 'a, R, T: Into<TypedResponse<R>>, E: Into<Problem>, F>(
     run: impl FnOnce(&'a Gnutella, Q) -> F + Send + 'a,
-) -> impl FnOnce(RequestContext<'a>, Q) -> Carrying<'a, R>
+) -> impl FnOnce(RequestContext<'a>, Q) -> HandlerFuture<'a, R>
 where
     F: Future<Output = Result<T, E>> + Send,
 {
-    |asked, request| {
+    |context, request| {
         Box::pin(async move {
-            let result = run(service(asked.parts)?, request).await;
+            let result = run(service(context.parts)?, request).await;
             result.map(T::into).map_err(E::into)
         })
     }
 }
 
 const fn get<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
-    Operation::read::<T>(id, READS, summary, "The current state.").refusing(OF_READS)
+    Operation::read::<T>(id, READS, summary, "The current state.").with_errors(OF_READS)
 }
 
 const fn post<T: Typed>(id: &'static str, scope: Scope, summary: &'static str) -> Operation {
@@ -95,13 +95,13 @@ const fn post<T: Typed>(id: &'static str, scope: Scope, summary: &'static str) -
     operation
         .with_body::<T>("The request.")
         .taking(&[])
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
 }
 
 const fn delete<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
     let reply = Reply::nothing("The resource was removed.");
     let operation = Operation::change::<T>(Method::DELETE, id, WRITES, summary, reply);
-    operation.taking(&[]).refusing(OF_CHANGES)
+    operation.taking(&[]).with_errors(OF_CHANGES)
 }
 
 operations! {
@@ -250,11 +250,11 @@ impl Position for AfterFile {
 async fn files(
     node: &Gnutella,
     request: ListRequest,
-) -> Result<Answer<Page<SharedEntry>>, Problem> {
+) -> Result<TypedResponse<Page<SharedEntry>>, Problem> {
     let PageRequest { limit, from } = request.page::<AfterFile>(FILES_PAGE)?;
     let mut found = node.files(from.map_or(0, |after| after.0 as usize + 1), limit + 1);
     let next = cut(&mut found, limit, |last| AfterFile(last.index as u32));
-    Ok(Page::answer((found, next)))
+    Ok(Page::response((found, next)))
 }
 
 async fn start_search(node: &Gnutella, request: SearchRequest) -> Result<SearchStatus, Error> {
@@ -292,11 +292,11 @@ fn hash_of(text: &str) -> Result<Sha1, Error> {
 async fn downloads(
     node: &Gnutella,
     request: ListRequest,
-) -> Result<Answer<Page<DownloadStatus>>, Problem> {
+) -> Result<TypedResponse<Page<DownloadStatus>>, Problem> {
     let PageRequest { limit, from } = request.page::<AfterDownload>(DOWNLOADS_PAGE)?;
     let mut found = node.downloads(from.map(|after| hash_of(&after.0)).transpose()?, limit + 1);
     let next = cut(&mut found, limit, |last| AfterDownload(last.hash.clone()));
-    Ok(Page::answer((found, next)))
+    Ok(Page::response((found, next)))
 }
 
 async fn start_download(

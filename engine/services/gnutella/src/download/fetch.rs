@@ -1,6 +1,6 @@
 //! Fetches ranges of a file from one source over HTTP.
 
-use super::plan::Fault;
+use super::plan::SourceError;
 use crate::{
     Mutant,
     names::printable,
@@ -30,8 +30,8 @@ const MIN_RATE: u64 = 1024;
 const BUSY_SECONDS: (u64, u64, u64) = (1, 10, 60);
 const MAX_BUFFER_BYTES: usize = 128 << 10;
 
-fn failed(why: impl Display) -> Fault {
-    Fault::Failed(printable(&why.to_string()))
+fn failed(reason: impl Display) -> SourceError {
+    SourceError::Failed(printable(&reason.to_string()))
 }
 
 struct Connection {
@@ -56,7 +56,7 @@ pub(super) struct Fetcher {
     connection: Option<Connection>,
     flow: Option<Flow>,
     /// Whether to request the file by name, because the source cannot look it up by hash.
-    asks_by_name: bool,
+    requests_by_name: bool,
 }
 
 impl Fetcher {
@@ -67,17 +67,21 @@ impl Fetcher {
             source,
             connection: None,
             flow: None,
-            asks_by_name: false,
+            requests_by_name: false,
         }
     }
 
     /// Fetches the bytes from `start` to `end` of a file of `size` bytes.
-    pub async fn fetch(&mut self, (start, end): (u64, u64), size: u64) -> Result<Bytes, Fault> {
+    pub async fn fetch(
+        &mut self,
+        (start, end): (u64, u64),
+        size: u64,
+    ) -> Result<Bytes, SourceError> {
         let host = self.shared.host.clone();
-        let mut piece = Vec::with_capacity((end - start) as usize);
+        let mut chunk = Vec::with_capacity((end - start) as usize);
         let (mut began, mut received): (Option<Moment>, u64) = (None, 0);
-        while (piece.len() as u64) < end - start {
-            let next = start + piece.len() as u64;
+        while (chunk.len() as u64) < end - start {
+            let next = start + chunk.len() as u64;
             let mut flow = match self.flow.take() {
                 Some(flow) if (flow.at..flow.end).contains(&next) => flow,
                 other => {
@@ -102,36 +106,36 @@ impl Fetcher {
             }
             let length = (flow.buffered.len() as u64).min(flow.end.min(end) - flow.at) as usize;
             let skipped = (next - flow.at).min(length as u64) as usize;
-            piece.extend_from_slice(&flow.buffered[skipped..length]);
+            chunk.extend_from_slice(&flow.buffered[skipped..length]);
             flow.buffered.advance(length);
             flow.at += length as u64;
             self.flow = (flow.at < flow.end).then_some(flow);
         }
-        Ok(piece.into())
+        Ok(chunk.into())
     }
 
-    async fn request(&mut self, start: u64, end: u64, size: u64) -> Result<Flow, Fault> {
+    async fn request(&mut self, start: u64, end: u64, size: u64) -> Result<Flow, SourceError> {
         loop {
             let was_open = self.connection.is_some();
             let response = match self.exchange(start, end).await {
                 // The source may have closed a connection that was idle.
                 Err(_) if was_open => continue,
-                answered => answered?,
+                result => result?,
             };
-            if !self.asks_by_name && matches!(response.status().as_u16(), 400 | 404 | 501) {
-                self.asks_by_name = true;
+            if !self.requests_by_name && matches!(response.status().as_u16(), 400 | 404 | 501) {
+                self.requests_by_name = true;
                 continue;
             }
             return self.accept(response, start, size);
         }
     }
 
-    async fn exchange(&mut self, start: u64, end: u64) -> Result<Response<Incoming>, Fault> {
+    async fn exchange(&mut self, start: u64, end: u64) -> Result<Response<Incoming>, SourceError> {
         let mut connection = match self.connection.take() {
             Some(connection) => connection,
             None => connect(&self.shared, &self.source).await?,
         };
-        let target = match self.asks_by_name {
+        let target = match self.requests_by_name {
             true => format!(
                 "/get/{}/{}",
                 self.source.index,
@@ -146,11 +150,11 @@ impl Fetcher {
             .body(Empty::new())
             .map_err(failed)?;
         let sender = &mut connection.sender;
-        let answer = self.shared.host.timeout(SILENCE, async {
+        let pending = self.shared.host.timeout(SILENCE, async {
             sender.ready().await?;
             sender.send_request(request).await
         });
-        let response = answer
+        let response = pending
             .await
             .map_err(|_| failed("request timed out"))?
             .map_err(failed)?;
@@ -159,7 +163,12 @@ impl Fetcher {
     }
 
     /// Validates a response head and determines which range of the file the body holds.
-    fn accept(&self, response: Response<Incoming>, start: u64, size: u64) -> Result<Flow, Fault> {
+    fn accept(
+        &self,
+        response: Response<Incoming>,
+        start: u64,
+        size: u64,
+    ) -> Result<Flow, SourceError> {
         let (head, body) = response.into_parts();
         let number = |name| text(&head.headers, name)?.parse::<u64>().ok();
         let range = text(&head.headers, "content-range")
@@ -174,24 +183,24 @@ impl Fetcher {
                 range
             }
             StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS => {
-                let (least, usual, most) = BUSY_SECONDS;
-                return Err(Fault::Busy(Duration::from_secs(
-                    number("retry-after").unwrap_or(usual).clamp(least, most),
+                let (min, usual, max) = BUSY_SECONDS;
+                return Err(SourceError::Busy(Duration::from_secs(
+                    number("retry-after").unwrap_or(usual).clamp(min, max),
                 )));
             }
             status if status.is_server_error() => {
                 return Err(failed(format_args!("responded with status {status}")));
             }
-            status => return Err(Fault::Gone(format!("responded with status {status}"))),
+            status => return Err(SourceError::Gone(format!("responded with status {status}"))),
         };
-        let told = text(&head.headers, CONTENT_URN).and_then(|urn| urn.parse::<Sha1>().ok());
-        if told.is_some_and(|told| told != self.hash) {
-            return Err(Fault::Gone(
+        let reported = text(&head.headers, CONTENT_URN).and_then(|urn| urn.parse::<Sha1>().ok());
+        if reported.is_some_and(|reported| reported != self.hash) {
+            return Err(SourceError::Gone(
                 "offered a file with a different hash".to_owned(),
             ));
         }
         if let Some(total) = total.filter(|total| *total != size) {
-            return Err(Fault::Size(total));
+            return Err(SourceError::Size(total));
         }
         match span.filter(|(at, end)| head.status.is_success() && (*at..*end).contains(&start)) {
             Some((at, end)) => Ok(Flow {
@@ -225,7 +234,7 @@ fn content_range(text: &str) -> (Option<(u64, u64)>, Option<u64>) {
 }
 
 /// Connects to a source, falling back to a push request if it is unreachable.
-async fn reach(shared: &Shared, source: &Source) -> Result<Stream, Fault> {
+async fn reach(shared: &Shared, source: &Source) -> Result<Stream, SourceError> {
     let mut direct = "source is firewalled".to_owned();
     if source.is_reachable {
         let call = shared.host.network.connect(source.address.into());
@@ -235,12 +244,12 @@ async fn reach(shared: &Shared, source: &Source) -> Result<Stream, Fault> {
             Err(_) => "connection timed out".to_owned(),
         };
     }
-    push::ask(shared, source)
+    push::request(shared, source)
         .await
-        .map_err(|why| failed(format_args!("{direct}, and {why}")))
+        .map_err(|reason| failed(format_args!("{direct}, and {reason}")))
 }
 
-async fn connect(shared: &Shared, source: &Source) -> Result<Connection, Fault> {
+async fn connect(shared: &Shared, source: &Source) -> Result<Connection, SourceError> {
     let io = HostIo::new(
         &shared.host,
         reach(shared, source).await?,

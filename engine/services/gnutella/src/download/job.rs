@@ -2,7 +2,7 @@
 
 use super::{
     fetch::Fetcher,
-    plan::{Fault, Order, Piece, Plan, SourceId},
+    plan::{Chunk, Order, Plan, SourceError, SourceId},
     store::{Record, read_part},
 };
 use crate::{
@@ -33,8 +33,8 @@ const MAX_CHECKS: u32 = 100;
 struct Fetched {
     order: Order,
     fetcher: Box<Fetcher>,
-    bytes: Result<Bytes, Fault>,
-    took: Duration,
+    bytes: Result<Bytes, SourceError>,
+    elapsed: Duration,
 }
 
 /// The reason why a job ended without completing its file.
@@ -75,21 +75,21 @@ impl Job {
         cancel: Signal,
         offers: mpsc::Receiver<Source>,
     ) -> Job {
-        let piece_bytes = shared.section.piece_bytes;
+        let chunk_bytes = shared.section.piece_bytes;
         let size = record
             .size
-            .filter(|_| record.piece_bytes == piece_bytes && !record.pieces.is_empty());
-        let pieces = record.pieces.iter().filter_map(|&(number, checksum)| {
+            .filter(|_| record.piece_bytes == chunk_bytes && !record.pieces.is_empty());
+        let chunks = record.pieces.iter().filter_map(|&(number, checksum)| {
             Some((
                 number,
-                Piece {
+                Chunk {
                     source: None,
                     size: size?,
                     checksum,
                 },
             ))
         });
-        let mut plan = Plan::new(piece_bytes, size, pieces.collect());
+        let mut plan = Plan::new(chunk_bytes, size, chunks.collect());
         shared
             .searches
             .sources_of(hash)
@@ -170,12 +170,12 @@ impl Job {
                 shared
                     .downloads
                     .update(self.hash, |entry| entry.state = DownloadState::Queued);
-                let First::Other(taken) =
+                let First::Other(permit) =
                     first(self.cancel.raised(), shared.downloads.turns.acquire()).await
                 else {
                     return Err(Halt::Cancelled);
                 };
-                turn = Some(taken);
+                turn = Some(permit);
                 self.progressed_at = self.progressed_at.saturating_add(host.now().since(now));
                 continue;
             }
@@ -197,7 +197,7 @@ impl Job {
                 .progressed_at
                 .saturating_add(self.shared.section.download_patience);
             if self.fetching.is_empty() && now >= deadline {
-                return Err(Halt::Failed(self.why_stuck()));
+                return Err(Halt::Failed(self.stall_reason()));
             }
             let idle = [self.search_at, deadline]
                 .into_iter()
@@ -216,8 +216,8 @@ impl Job {
         let shared = self.shared.clone();
         shared
             .downloads
-            .reserve(self.hash, shared.section.download_bytes, |room| {
-                self.plan.limit(room);
+            .reserve(self.hash, shared.section.download_bytes, |available| {
+                self.plan.limit(available);
                 // Verify a complete file before trying another target.
                 if !self.plan.is_complete() && self.plan.choose(now) {
                     self.fetching.clear();
@@ -246,7 +246,7 @@ impl Job {
         self.search_at = now.saturating_add(pause);
     }
 
-    fn why_stuck(&self) -> String {
+    fn stall_reason(&self) -> String {
         let sources = self.plan.statuses();
         let notes = sources
             .iter()
@@ -268,7 +268,7 @@ impl Job {
         });
         let (host, span) = (
             self.shared.host.clone(),
-            self.plan.span(order.piece, order.size),
+            self.plan.span(order.chunk, order.size),
         );
         self.fetching.push(Box::pin(async move {
             let began = host.now();
@@ -277,7 +277,7 @@ impl Job {
                 order,
                 fetcher,
                 bytes,
-                took: host.now().since(began),
+                elapsed: host.now().since(began),
             }
         }));
     }
@@ -315,7 +315,7 @@ impl Job {
             order,
             fetcher,
             bytes,
-            took,
+            elapsed,
         }: Fetched,
     ) -> io::Result<()> {
         let (shared, hash) = (self.shared.clone(), self.hash);
@@ -331,18 +331,18 @@ impl Job {
         add(&shared.counters.downloaded_bytes, bytes.len() as u64);
         self.idle.insert(order.source, fetcher);
         (self.progressed_at, self.search_pause) = (now, SEARCH_PAUSE.0);
-        if !self.plan.arrived(order, crc32c::crc32c(&bytes), took) {
+        if !self.plan.arrived(order, crc32c::crc32c(&bytes), elapsed) {
             return Ok(());
         }
         let (store, (at, _)) = (
             shared.downloads.store.clone(),
-            self.plan.span(order.piece, order.size),
+            self.plan.span(order.chunk, order.size),
         );
         let written = shared
             .host
             .blocking(move |disk| store.write(disk, hash, at, &bytes))
             .await;
-        written.inspect_err(|_| self.plan.lost(&[order.piece]))?;
+        written.inspect_err(|_| self.plan.lost(&[order.chunk]))?;
         if now.since(self.saved_at) >= SAVE_EVERY && !self.plan.is_complete() {
             self.save().await?;
         }
@@ -373,7 +373,7 @@ impl Job {
                     Err(_) => (hasher, None),
                 })
                 .await;
-            if checksum != self.plan.pieces.get(&number).map(|piece| piece.checksum) {
+            if checksum != self.plan.chunks.get(&number).map(|chunk| chunk.checksum) {
                 lost.push(number);
             }
         }
@@ -401,7 +401,7 @@ impl Job {
             .blocking(move |disk| store.finish(disk, hash, size, &name))
             .await;
         // After a failed fsync, reads may return data that is not on disk.
-        let all = Vec::from_iter(self.plan.pieces.keys().copied());
+        let all = Vec::from_iter(self.plan.chunks.keys().copied());
         Ok(Some(finished.inspect_err(|_| self.plan.lost(&all))?))
     }
 
@@ -415,17 +415,17 @@ impl Job {
     }
 
     fn record(&self) -> Record {
-        let pieces = self
+        let chunks = self
             .plan
-            .pieces
+            .chunks
             .iter()
-            .filter(|(_, piece)| Some(piece.size) == self.size);
+            .filter(|(_, chunk)| Some(chunk.size) == self.size);
         Record {
             name: self.name.clone(),
             size: self.size,
             piece_bytes: self.shared.section.piece_bytes,
-            pieces: pieces
-                .map(|(number, piece)| (*number, piece.checksum))
+            pieces: chunks
+                .map(|(number, chunk)| (*number, chunk.checksum))
                 .collect(),
             sources: self.plan.usable().cloned().collect(),
             file: None,

@@ -124,8 +124,8 @@ impl Downloads {
     fn reserve(&self, hash: Sha1, quota: u64, take: impl FnOnce(u64) -> u64) {
         let mut all = lock(&self.all);
         let others = all.iter().filter(|(other, _)| **other != hash);
-        let reserved = take(others.fold(quota, |room, (_, entry)| {
-            room.saturating_sub(entry.reserved)
+        let reserved = take(others.fold(quota, |available, (_, entry)| {
+            available.saturating_sub(entry.reserved)
         }));
         all.entry(hash)
             .and_modify(|entry| entry.reserved = reserved);
@@ -209,7 +209,7 @@ async fn forget_deleted(shared: &Shared) -> Result<(), Error> {
         .blocking(move |disk| store.forget_deleted(disk, finished))
         .await;
     let gone =
-        gone.map_err(|error| Error::Disk(format!("{}: {error}", shared.folder.display())))?;
+        gone.map_err(|error| Error::Disk(format!("{}: {error}", shared.directory.display())))?;
     lock(&downloads.all).retain(|hash, _| !gone.contains(hash));
     Ok(())
 }

@@ -25,7 +25,7 @@ pub(super) type SourceId = u64;
 
 /// A chunk on disk.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Piece {
+pub(super) struct Chunk {
     /// `None` for a chunk from before a restart.
     pub source: Option<SourceId>,
     /// The file size reported by the chunk's source.
@@ -35,7 +35,7 @@ pub(super) struct Piece {
 
 /// The reason why a source did not deliver a chunk.
 #[derive(Clone, Debug)]
-pub(super) enum Fault {
+pub(super) enum SourceError {
     Busy(Duration),
     /// The source does not have the file.
     Gone(String),
@@ -48,7 +48,7 @@ pub(super) enum Fault {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Order {
     pub source: SourceId,
-    pub piece: u64,
+    pub chunk: u64,
     pub size: u64,
 }
 
@@ -84,10 +84,10 @@ pub(super) struct Aim {
 }
 
 pub(super) struct Plan {
-    piece_bytes: u64,
+    chunk_bytes: u64,
     sources: BTreeMap<SourceId, Known>,
     next_id: SourceId,
-    pub pieces: BTreeMap<u64, Piece>,
+    pub chunks: BTreeMap<u64, Chunk>,
     pub aim: Option<Aim>,
     aimed_at: Moment,
     /// All chunks before this index are present and valid for the target.
@@ -99,12 +99,12 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    pub fn new(piece_bytes: u64, size: Option<u64>, pieces: BTreeMap<u64, Piece>) -> Plan {
+    pub fn new(chunk_bytes: u64, size: Option<u64>, chunks: BTreeMap<u64, Chunk>) -> Plan {
         let mut plan = Plan {
-            piece_bytes,
+            chunk_bytes,
             sources: BTreeMap::new(),
             next_id: 0,
-            pieces,
+            chunks,
             aim: None,
             aimed_at: Moment::ORIGIN,
             cursor: 0,
@@ -116,9 +116,9 @@ impl Plan {
     }
 
     /// Returns a chunk's start offset and exclusive end offset.
-    pub fn span(&self, piece: u64, size: u64) -> (u64, u64) {
-        let start = piece.saturating_mul(self.piece_bytes).min(size);
-        (start, start.saturating_add(self.piece_bytes).min(size))
+    pub fn span(&self, chunk: u64, size: u64) -> (u64, u64) {
+        let start = chunk.saturating_mul(self.chunk_bytes).min(size);
+        (start, start.saturating_add(self.chunk_bytes).min(size))
     }
 
     pub fn source(&self, id: SourceId) -> &Source {
@@ -170,11 +170,11 @@ impl Plan {
         self.next_id += 1;
     }
 
-    fn has(&self, aim: Aim, piece: u64) -> bool {
-        let serves = |piece: &Piece| {
-            piece.size == aim.size && (aim.only.is_none() || piece.source == aim.only)
+    fn has(&self, aim: Aim, chunk: u64) -> bool {
+        let serves = |chunk: &Chunk| {
+            chunk.size == aim.size && (aim.only.is_none() || chunk.source == aim.only)
         };
-        self.pieces.get(&piece).is_some_and(serves)
+        self.chunks.get(&chunk).is_some_and(serves)
     }
 
     fn aim_at(&mut self, aim: Option<Aim>) {
@@ -183,24 +183,24 @@ impl Plan {
             .values_mut()
             .for_each(|known| known.fetching = None);
         if let Some(aim) = aim {
-            let held = self.pieces.keys().filter(|piece| self.has(aim, **piece));
-            self.bytes = held
-                .map(|piece| self.span(*piece, aim.size))
+            let stored = self.chunks.keys().filter(|chunk| self.has(aim, **chunk));
+            self.bytes = stored
+                .map(|chunk| self.span(*chunk, aim.size))
                 .map(|(start, end)| end - start)
                 .sum();
         }
     }
 
-    /// Drops the sources whose file is larger than `room`.
-    pub fn limit(&mut self, room: u64) {
+    /// Drops the sources whose file is larger than `available`.
+    pub fn limit(&mut self, available: u64) {
         for known in self
             .sources
             .values_mut()
-            .filter(|known| known.size > room && !known.is_out() && known.fetching.is_none())
+            .filter(|known| known.size > available && !known.is_out() && known.fetching.is_none())
         {
             known.state = SourceState::Gone;
             known.note = Some(format!(
-                "the file is {} bytes, but only {room} are free under `gnutella.download_bytes`; free space with \
+                "the file is {} bytes, but only {available} are free under `gnutella.download_bytes`; free space with \
                  `engine gnutella downloads --remove`",
                 known.size
             ));
@@ -268,11 +268,11 @@ impl Plan {
         while self.has(aim, self.cursor) {
             self.cursor += 1;
         }
-        let mut missing = (self.cursor..aim.size.div_ceil(self.piece_bytes))
-            .filter(|piece| !self.has(aim, *piece));
+        let mut missing = (self.cursor..aim.size.div_ceil(self.chunk_bytes))
+            .filter(|chunk| !self.has(aim, *chunk));
         let oldest = missing.clone().next()?;
-        let piece = missing
-            .find(|piece| !busy.contains(piece))
+        let chunk = missing
+            .find(|chunk| !busy.contains(chunk))
             .unwrap_or(oldest);
         let idle = self.sources.iter_mut().filter(|(id, known)| {
             known.is_ready(now)
@@ -281,32 +281,32 @@ impl Plan {
                 && aim.only.is_none_or(|only| only == **id)
         });
         let (&source, known) = idle.min_by_key(|(_, known)| (known.failures, known.pace))?;
-        known.fetching = Some(piece);
+        known.fetching = Some(chunk);
         Some(Order {
             source,
-            piece,
+            chunk,
             size: aim.size,
         })
     }
 
     /// Records a received chunk. Returns true if it is needed and must be written.
-    pub fn arrived(&mut self, order: Order, checksum: u32, took: Duration) -> bool {
-        let (start, end) = self.span(order.piece, order.size);
+    pub fn arrived(&mut self, order: Order, checksum: u32, elapsed: Duration) -> bool {
+        let (start, end) = self.span(order.chunk, order.size);
         let known = self
             .sources
             .get_mut(&order.source)
             .expect("a fetching source is kept");
-        (known.fetching, known.failures, known.pace) = (None, 0, took);
+        (known.fetching, known.failures, known.pace) = (None, 0, elapsed);
         (known.state, known.note) = (SourceState::Ready, None);
         known.bytes += end - start;
         if known.evidence.len() < MAX_EVIDENCE {
-            known.evidence.insert(order.piece, checksum);
+            known.evidence.insert(order.chunk, checksum);
         }
-        let is_needed = self.aim.is_some_and(|aim| !self.has(aim, order.piece));
+        let is_needed = self.aim.is_some_and(|aim| !self.has(aim, order.chunk));
         if is_needed {
-            self.pieces.insert(
-                order.piece,
-                Piece {
+            self.chunks.insert(
+                order.chunk,
+                Chunk {
                     source: Some(order.source),
                     size: order.size,
                     checksum,
@@ -317,7 +317,7 @@ impl Plan {
         is_needed
     }
 
-    pub fn failed(&mut self, id: SourceId, fault: Fault, now: Moment) {
+    pub fn failed(&mut self, id: SourceId, fault: SourceError, now: Moment) {
         let known = self
             .sources
             .get_mut(&id)
@@ -326,12 +326,12 @@ impl Plan {
         known.failures += 1;
         let backoff = Duration::from_millis(500 << known.failures.min(7));
         let (state, rest, note) = match fault {
-            Fault::Busy(rest) => {
+            SourceError::Busy(rest) => {
                 known.failures = 1;
                 (SourceState::Busy, rest, "source is busy".to_owned())
             }
-            Fault::Gone(note) => (SourceState::Gone, backoff, note),
-            Fault::Size(size) => {
+            SourceError::Gone(note) => (SourceState::Gone, backoff, note),
+            SourceError::Size(size) => {
                 let note = format!("file size is {size} bytes, expected {}", known.size);
                 let is_first = std::mem::replace(&mut known.size, size) == known.source.size;
                 (
@@ -344,19 +344,19 @@ impl Plan {
                     note,
                 )
             }
-            Fault::Failed(note) if known.failures >= MAX_FAILURES => {
+            SourceError::Failed(note) if known.failures >= MAX_FAILURES => {
                 (SourceState::Gone, backoff, note)
             }
-            Fault::Failed(note) => (SourceState::Failing, backoff, note),
+            SourceError::Failed(note) => (SourceState::Failing, backoff, note),
         };
         (known.state, known.rests_until, known.note) =
             (state, now.saturating_add(rest), Some(note));
     }
 
     /// Marks chunks that were lost on disk as missing.
-    pub fn lost(&mut self, pieces: &[u64]) {
-        for piece in pieces {
-            self.pieces.remove(piece);
+    pub fn lost(&mut self, chunks: &[u64]) {
+        for chunk in chunks {
+            self.chunks.remove(chunk);
         }
         self.aim_at(self.aim);
     }
@@ -365,18 +365,18 @@ impl Plan {
     pub fn refuted(&mut self) {
         let aim = self.aim.expect("a complete file has an aim");
         let mut givers = self
-            .pieces
+            .chunks
             .values()
-            .filter(|piece| piece.size == aim.size)
-            .map(|piece| piece.source);
+            .filter(|chunk| chunk.size == aim.size)
+            .map(|chunk| chunk.source);
         let first = givers.next().flatten();
         let dishonest = aim
             .only
             .or(first.filter(|_| givers.all(|other| other == first)));
         match dishonest {
             Some(dishonest) => {
-                self.pieces
-                    .retain(|_, piece| piece.source != Some(dishonest));
+                self.chunks
+                    .retain(|_, chunk| chunk.source != Some(dishonest));
                 self.sources
                     .get_mut(&dishonest)
                     .into_iter()
@@ -391,9 +391,9 @@ impl Plan {
     pub fn confirmed(&mut self) {
         for known in self.sources.values_mut() {
             known.fetching = None;
-            let differs = |(piece, sum): (&u64, &u32)| {
-                self.pieces
-                    .get(piece)
+            let differs = |(chunk, sum): (&u64, &u32)| {
+                self.chunks
+                    .get(chunk)
                     .is_none_or(|right| right.checksum != *sum)
             };
             if known.evidence.iter().any(differs) {
@@ -405,9 +405,9 @@ impl Plan {
     /// Returns the file's size on disk, now or once complete, whichever is larger.
     pub fn extent(&self) -> u64 {
         let written = self
-            .pieces
+            .chunks
             .last_key_value()
-            .map(|(number, piece)| self.span(*number, piece.size).1);
+            .map(|(number, chunk)| self.span(*number, chunk.size).1);
         written.max(self.aim.map(|aim| aim.size)).unwrap_or(0)
     }
 

@@ -84,7 +84,7 @@ impl Store {
     }
 
     /// Creates the directories, including any that were deleted externally to free space.
-    fn make_folders(&self, disk: &mut dyn Disk) -> io::Result<()> {
+    fn make_directories(&self, disk: &mut dyn Disk) -> io::Result<()> {
         [RECORDS, PARTIAL, FINISHED]
             .iter()
             .try_for_each(|name| disk.create_dir(&self.folder.join(name)))
@@ -96,7 +96,7 @@ impl Store {
         disk: &mut dyn Disk,
         finished: Vec<(Sha1, String)>,
     ) -> io::Result<Vec<Sha1>> {
-        self.make_folders(disk)?;
+        self.make_directories(disk)?;
         let mut gone = Vec::new();
         for (hash, name) in finished {
             if disk
@@ -112,7 +112,7 @@ impl Store {
 
     /// Reads all records, completes renames interrupted by a crash, and removes orphaned files.
     pub fn open(&self, disk: &mut dyn Disk) -> io::Result<Vec<(Sha1, Record)>> {
-        self.make_folders(disk)?;
+        self.make_directories(disk)?;
         let mut all = Vec::new();
         for name in disk.list(&self.folder.join(RECORDS))? {
             let path = self.folder.join(RECORDS).join(&name);
@@ -197,7 +197,7 @@ impl Store {
                 disk.sync(file)
             }
         })?;
-        self.make_folders(disk)?;
+        self.make_directories(disk)?;
         disk.sync_dir(&self.folder.join(PARTIAL))?;
         let (stem, extension) = name.split_at(name.rfind('.').unwrap_or(name.len()));
         let others = (1..100).map(|number| format!("{stem}-{hash}-{number}{extension}"));

@@ -14,8 +14,8 @@ use crate::{
 };
 use holdfast_api::metrics::{Kind, Page};
 use holdfast_gnutella::{
-    Action, Config, Event, Found, Guid, Library, LinkId, Nanos, Outbox, Refused, SECOND, SearchId,
-    Servent, Sha1, Turn, Wanted, may_call,
+    Action, Config, Event, Found, Guid, Library, LinkId, Nanos, Outbox, SECOND, SearchCriteria,
+    SearchError, SearchId, Servent, Sha1, Turn, may_call,
 };
 use holdfast_host::{Host, Moment, Stream, race::first};
 use link::{Begin, Queue};
@@ -116,10 +116,10 @@ impl Core {
         let same = self
             .ended
             .iter()
-            .position(|(_, one)| (&one.address, &one.reason) == (&address, &reason));
+            .position(|(_, link)| (&link.address, &link.reason) == (&address, &reason));
         let times = same
             .and_then(|at| self.ended.remove(at))
-            .map_or(0, |(_, one)| one.times)
+            .map_or(0, |(_, link)| link.times)
             + 1;
         if times == 1
             && !self.has_left
@@ -182,7 +182,7 @@ impl Core {
         }
     }
 
-    fn hear(&mut self, shared: &Arc<Shared>, now: Nanos, event: Event) {
+    fn handle_event(&mut self, shared: &Arc<Shared>, now: Nanos, event: Event) {
         match event {
             Event::Opened { address, role, .. } if self.is_named(address) => {
                 tracing::info!(%address, ?role, "connected to Gnutella peer");
@@ -313,7 +313,7 @@ impl Overlay {
             let stalled = core.act(&shared, out);
             out.events
                 .drain(..)
-                .for_each(|event| core.hear(&shared, now, event));
+                .for_each(|event| core.handle_event(&shared, now, event));
             out.clear();
             for link in stalled {
                 core.servent.closed(
@@ -371,14 +371,14 @@ impl Overlay {
 
     /// Starts a user's search by keywords or by hash.
     pub fn search(&self, text: &str) -> Result<SearchId, Error> {
-        let wanted = match text.parse::<Magnet>() {
-            Ok(magnet) => Wanted::file(magnet.hash),
+        let query = match text.parse::<Magnet>() {
+            Ok(magnet) => SearchCriteria::file(magnet.hash),
             Err(error) if text.starts_with("magnet:") => return Err(error),
-            Err(_) => Wanted::words(text),
+            Err(_) => SearchCriteria::words(text),
         };
         let begun = self.turn(|core, turn| {
-            let id = core.servent.search(turn, &wanted)?;
-            let words = wanted
+            let id = core.servent.search(turn, &query)?;
+            let words = query
                 .sha1
                 .map_or_else(|| text.to_owned(), |hash| hash.urn());
             if let Some(pushed_out) = self.shared().searches.begin(id, &words) {
@@ -386,11 +386,11 @@ impl Overlay {
             }
             Ok(id)
         });
-        begun.map_err(|refused: Refused| match refused {
-            Refused::TooShort | Refused::TooLong => Error::Invalid(refused.to_string()),
-            Refused::TooMany => Error::NotReady(refused.to_string()),
-            Refused::NoPeers => Error::NotReady(format!(
-                "{refused}: `engine gnutella peers` shows failed connection attempts, and `engine gnutella peers --add \
+        begun.map_err(|error: SearchError| match error {
+            SearchError::TooShort | SearchError::TooLong => Error::Invalid(error.to_string()),
+            SearchError::TooMany => Error::NotReady(error.to_string()),
+            SearchError::NoPeers => Error::NotReady(format!(
+                "{error}: `engine gnutella peers` shows failed connection attempts, and `engine gnutella peers --add \
                  HOST:PORT` adds a peer"
             )),
         })
@@ -404,7 +404,7 @@ impl Overlay {
             {
                 return false;
             }
-            let Ok(id) = core.servent.search(turn, &Wanted::file(hash)) else {
+            let Ok(id) = core.servent.search(turn, &SearchCriteria::file(hash)) else {
                 return false;
             };
             core.hash_searches.insert(hash, id);

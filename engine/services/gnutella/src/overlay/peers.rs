@@ -32,10 +32,10 @@ pub(crate) struct Remembered {
 }
 
 impl Remembered {
-    pub fn load(disk: &mut dyn Disk, folder: &Path) -> Remembered {
+    pub fn load(disk: &mut dyn Disk, directory: &Path) -> Remembered {
         Remembered {
-            hosts: stored::load_or_default(disk, &folder.join(HOSTS)),
-            added: stored::load_or_default(disk, &folder.join(PEERS)),
+            hosts: stored::load_or_default(disk, &directory.join(HOSTS)),
+            added: stored::load_or_default(disk, &directory.join(PEERS)),
         }
     }
 }
@@ -105,10 +105,10 @@ pub(super) async fn save_hosts(shared: &Shared) {
     if hosts.is_empty() || hosts == *saved {
         return;
     }
-    let (folder, copy) = (shared.folder.clone(), hosts.clone());
+    let (directory, copy) = (shared.directory.clone(), hosts.clone());
     match shared
         .host
-        .blocking(move |disk| stored::save(disk, &folder, HOSTS, &copy))
+        .blocking(move |disk| stored::save(disk, &directory, HOSTS, &copy))
         .await
     {
         Ok(()) => *saved = hosts,
@@ -128,10 +128,10 @@ async fn save_added(
     added: &mut BTreeSet<String>,
     edited: BTreeSet<String>,
 ) -> Result<(), Error> {
-    let (folder, copy) = (shared.folder.clone(), edited.clone());
+    let (directory, copy) = (shared.directory.clone(), edited.clone());
     let saved = shared
         .host
-        .blocking(move |disk| stored::save(disk, &folder, PEERS, &copy))
+        .blocking(move |disk| stored::save(disk, &directory, PEERS, &copy))
         .await;
     saved.map_err(|error| Error::Disk(format!("failed to save the peer list: {error}")))?;
     *added = edited;

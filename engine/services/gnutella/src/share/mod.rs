@@ -76,7 +76,7 @@ struct State {
     /// The error from loading the list of added shares. Cleared when a user edits the list.
     lost: Option<String>,
     /// The numbers of the last scan requested and the last scan completed.
-    asked: u64,
+    requested: u64,
     done: u64,
 }
 
@@ -93,13 +93,13 @@ pub(crate) struct Shares {
 
 impl Shares {
     pub fn open(disk: &mut dyn Disk, settings: &Settings) -> Result<Shares, StartError> {
-        let (folder, path) = (&settings.folder, settings.folder.join(SHARES));
-        if disk.describe(&folder.join(MARK)).is_err() {
+        let (directory, path) = (&settings.folder, settings.folder.join(SHARES));
+        if disk.describe(&directory.join(MARK)).is_err() {
             let marked = disk
-                .create_dir(folder)
-                .and_then(|()| write_durably(disk, folder, MARK, b""));
+                .create_dir(directory)
+                .and_then(|()| write_durably(disk, directory, MARK, b""));
             marked.map_err(|error| StartError::Disk {
-                path: folder.clone(),
+                path: directory.clone(),
                 error,
             })?;
         }
@@ -111,9 +111,9 @@ impl Shares {
             )
         });
         let added = added.unwrap_or_default();
-        let folders = settings.section.folders.iter();
+        let directories = settings.section.folders.iter();
         let configured =
-            BTreeSet::from_iter(folders.map(|path| Share::Path(path.components().collect())));
+            BTreeSet::from_iter(directories.map(|path| Share::Path(path.components().collect())));
         let all = configured
             .union(&added)
             .map(|share| (share.clone(), Scanned::default()));
@@ -121,7 +121,7 @@ impl Shares {
             state: Mutex::new(State {
                 all: all.collect(),
                 is_published: true,
-                asked: 1,
+                requested: 1,
                 lost,
                 ..State::default()
             }),
@@ -157,9 +157,9 @@ impl Shares {
 }
 
 /// Returns a warning for each configured directory that cannot be shared.
-pub fn check_folders(
+pub fn check_directories(
     disk: &mut dyn Disk,
-    folders: &[PathBuf],
+    directories: &[PathBuf],
     private_signs: &[String],
 ) -> Vec<String> {
     let fault = |root: &PathBuf| {
@@ -169,7 +169,7 @@ pub fn check_folders(
             check_root(disk, root, private_signs).err()?
         ))
     };
-    folders.iter().filter_map(fault).collect()
+    directories.iter().filter_map(fault).collect()
 }
 
 /// Publishes the latest scan results for searches and uploads.
@@ -213,10 +213,10 @@ async fn edit(
     let mut edited = added.clone();
     change(&mut edited)?;
     if edited != *added || lock(&shares.state).lost.is_some() {
-        let (folder, copy) = (shared.folder.clone(), edited.clone());
+        let (directory, copy) = (shared.directory.clone(), edited.clone());
         let saved = shared
             .host
-            .blocking(move |disk| stored::save(disk, &folder, SHARES, &copy));
+            .blocking(move |disk| stored::save(disk, &directory, SHARES, &copy));
         saved
             .await
             .map_err(|error| Error::Disk(format!("failed to save the share list: {error}")))?;
@@ -232,7 +232,7 @@ async fn edit(
     for share in &edited {
         state.all.entry(share.clone()).or_default();
     }
-    (state.asked, state.lost) = (state.asked + 1, None);
+    (state.requested, state.lost) = (state.requested + 1, None);
     *added = edited;
     shares.changed.notify_waiters();
     Ok(())
@@ -258,10 +258,10 @@ async fn check(shared: &Shared, share: &Share) -> Result<(), String> {
 }
 
 /// Returns whether two shares have the same path, or the same blob under any name.
-fn is_same(one: &Share, other: &Share) -> bool {
-    match (one, other) {
-        (Share::Blob { id: one, .. }, Share::Blob { id: other, .. }) => one == other,
-        _ => one == other,
+fn is_same(left: &Share, other: &Share) -> bool {
+    match (left, other) {
+        (Share::Blob { id: left, .. }, Share::Blob { id: other, .. }) => left == other,
+        _ => left == other,
     }
 }
 
@@ -274,7 +274,7 @@ impl Gnutella {
             blob => blob,
         };
         let checked = check(self.shared(), &share).await;
-        checked.map_err(|why| Error::Invalid(format!("{share} cannot be shared: {why}")))?;
+        checked.map_err(|reason| Error::Invalid(format!("{share} cannot be shared: {reason}")))?;
         self.to_its_end(|shared| async move {
             edit(&shared, |added| {
                 added.retain(|known| !is_same(known, &share));
@@ -316,9 +316,9 @@ impl Gnutella {
     /// Waits until all scans requested so far are complete.
     pub async fn scanned(&self) {
         let shares = &self.shared().shares;
-        let asked = lock(&shares.state).asked;
+        let requested = lock(&shares.state).requested;
         until(&shares.changed, || {
-            (lock(&shares.state).done >= asked).then_some(())
+            (lock(&shares.state).done >= requested).then_some(())
         })
         .await;
     }
@@ -337,7 +337,7 @@ impl Gnutella {
                 blob,
                 name,
                 is_configured: shares.configured.contains(share),
-                is_scanning: scanned.round < state.asked,
+                is_scanning: scanned.round < state.requested,
                 unhashed_bytes: scanned.unhashed_bytes,
                 files: scanned.items.len() as u64,
                 bytes: scanned.items.iter().map(|item| item.file.size).sum(),

@@ -58,7 +58,7 @@ fn item(name: String, origin: Arc<Origin>, sha1: Sha1) -> Item {
 /// Scans all shares at startup, on request, after a change is detected, and periodically.
 pub(crate) async fn run(shared: Arc<Shared>) {
     let (host, shares) = (&shared.host, &shared.shares);
-    let path = shared.folder.join(HASHES);
+    let path = shared.directory.join(HASHES);
     let hashes = host
         .blocking(move |disk| stored::load_or_default(disk, &path))
         .await;
@@ -72,7 +72,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
         let (round, all) = {
             let mut state = lock(&shares.state);
             state.is_stale = false;
-            (state.asked, Vec::from_iter(state.all.keys().cloned()))
+            (state.requested, Vec::from_iter(state.all.keys().cloned()))
         };
         let began = host.now();
         if !scanner.scan(all, round).await {
@@ -83,14 +83,17 @@ pub(crate) async fn run(shared: Arc<Shared>) {
         scanner.save().await;
         lock(&shares.state).done = round;
         shares.changed.notify_waiters();
-        let is_asked = || lock(&shares.state).asked > round;
+        let is_requested = || lock(&shares.state).requested > round;
         let pause = (host.now().since(began) * PAUSE_FACTOR)
             .max(MIN_PAUSE)
             .min(shared.section.rescan);
         let _ = host
-            .timeout(pause, until(&shares.changed, || is_asked().then_some(())))
+            .timeout(
+                pause,
+                until(&shares.changed, || is_requested().then_some(())),
+            )
             .await;
-        let is_due = || (is_asked() || lock(&shares.state).is_stale).then_some(());
+        let is_due = || (is_requested() || lock(&shares.state).is_stale).then_some(());
         let _ = host
             .timeout(
                 shared.section.rescan - pause,
@@ -157,9 +160,9 @@ impl Scanner {
         self.update(&share, |scanned| {
             scanned.fault = found.as_ref().err().cloned()
         });
-        let (found, skipped) = found.unwrap_or_else(|why| {
+        let (found, skipped) = found.unwrap_or_else(|reason| {
             let mut skipped = Skipped::default();
-            skipped.note(&share, why);
+            skipped.note(&share, reason);
             (Vec::new(), skipped)
         });
         let (mut items, mut unhashed) = (Vec::new(), Vec::new());
@@ -219,7 +222,7 @@ impl Scanner {
     }
 
     fn is_overtaken(&self, round: u64) -> bool {
-        lock(&self.shared.shares.state).asked > round
+        lock(&self.shared.shares.state).requested > round
     }
 
     fn take(
@@ -272,7 +275,7 @@ impl Scanner {
         }: &Work,
     ) {
         let mut items = items.clone();
-        items.sort_by(|one, other| one.origin.cmp(&other.origin));
+        items.sort_by(|left, other| left.origin.cmp(&other.origin));
         let is_same = self.update(share, |known| {
             if skipped.count > known.skipped.count {
                 tracing::warn!(%share, count = skipped.count, first = skipped.reasons.first(), "skipped files in a Gnutella share");
@@ -307,11 +310,11 @@ impl Scanner {
         if self.is_saved {
             return;
         }
-        let (folder, hashes) = (self.shared.folder.clone(), self.hashes.clone());
+        let (directory, hashes) = (self.shared.directory.clone(), self.hashes.clone());
         match self
             .shared
             .host
-            .blocking(move |disk| stored::save(disk, &folder, HASHES, &hashes))
+            .blocking(move |disk| stored::save(disk, &directory, HASHES, &hashes))
             .await
         {
             Ok(()) => self.is_saved = true,

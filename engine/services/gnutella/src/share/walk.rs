@@ -27,25 +27,25 @@ pub(super) struct Skipped {
 }
 
 impl Skipped {
-    pub fn note(&mut self, what: impl Display, why: impl Display) {
+    pub fn note(&mut self, subject: impl Display, reason: impl Display) {
         self.count += 1;
         if self.reasons.len() < MAX_REASONS {
             self.reasons
-                .push(crate::names::printable(&format!("{what}: {why}")));
+                .push(crate::names::printable(&format!("{subject}: {reason}")));
         }
     }
 }
 
-fn is_own(disk: &mut dyn Disk, folder: &Path) -> bool {
-    disk.describe(&folder.join(MARK)).is_ok()
+fn is_own(disk: &mut dyn Disk, directory: &Path) -> bool {
+    disk.describe(&directory.join(MARK)).is_ok()
 }
 
-fn is_private(disk: &mut dyn Disk, folder: &Path, signs: &[String]) -> bool {
+fn is_private(disk: &mut dyn Disk, directory: &Path, signs: &[String]) -> bool {
     let has_signs = !signs.is_empty()
         && signs
             .iter()
-            .all(|name| disk.describe(&folder.join(name)).is_ok());
-    has_signs || is_own(disk, folder)
+            .all(|name| disk.describe(&directory.join(name)).is_ok());
+    has_signs || is_own(disk, directory)
 }
 
 /// Checks that a path may be shared, and returns the reason if not.
@@ -65,11 +65,11 @@ pub(super) fn check_root(disk: &mut dyn Disk, root: &Path, signs: &[String]) -> 
         }
         _ => {}
     }
-    for folder in root.ancestors() {
-        if root.starts_with(folder.join(FINISHED)) && is_own(disk, folder) {
+    for directory in root.ancestors() {
+        if root.starts_with(directory.join(FINISHED)) && is_own(disk, directory) {
             return Ok(());
         }
-        if is_private(disk, folder, signs) {
+        if is_private(disk, directory, signs) {
             return Err(format!(
                 "a node's data directory is never shared, except for its `gnutella/{FINISHED}`"
             ));
@@ -112,8 +112,8 @@ impl Walk {
             let Some(path) = self.pending.pop() else {
                 return;
             };
-            if let Err(why) = self.visit(disk, &path) {
-                self.skipped.note(path.display(), why);
+            if let Err(reason) = self.visit(disk, &path) {
+                self.skipped.note(path.display(), reason);
             }
         }
     }

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-const LENGTH: usize = 12 * PIECE + 100;
+const LENGTH: usize = 12 * CHUNK + 100;
 
 fn dishonest_sources(status: &DownloadStatus) -> usize {
     status
@@ -22,20 +22,20 @@ fn dishonest_sources(status: &DownloadStatus) -> usize {
 
 /// Downloads the file from one source that answers as told.
 fn fetch_from(
-    answer: impl Fn(&[u8], usize, usize) -> Vec<u8> + Send + Sync + 'static,
+    respond: impl Fn(&[u8], usize, usize) -> Vec<u8> + Send + Sync + 'static,
 ) -> DownloadStatus {
     let (world, file) = (World::new(), content(LENGTH));
     let (hub, own) = (world.start("hub", |_| {}), file.clone());
     let _front = world.front("front", &hub, &file, move |start, end| {
-        answer(&own, start, end)
+        respond(&own, start, end)
     });
     world.find(&hub, 1);
     world.fetch(&hub, &file)
 }
 
 #[test]
-fn pieces_come_from_several_sources() {
-    let (world, file) = (World::new(), content(200 * PIECE));
+fn chunks_come_from_several_sources() {
+    let (world, file) = (World::new(), content(200 * CHUNK));
     let hub = world.start("hub", |_| {});
     let _sharers = ["one", "two"].map(|name| world.sharer(name, &hub, &file, |_| {}));
     world.find(&hub, 2);
@@ -64,10 +64,10 @@ fn one_honest_source_among_dishonest_ones_gives_the_file() {
     };
     let _dishonest = Vec::from_iter(lies.into_iter().enumerate().map(front));
     // The honest source is busy at first, so that the dishonest sources are used.
-    let (asked, own) = (AtomicUsize::new(0), file.clone());
+    let (requests, own) = (AtomicUsize::new(0), file.clone());
     let _honest = world.front("honest", &hub, &file, move |start, end| {
-        match asked.fetch_add(1, SeqCst) {
-            0 => answer("503 Busy", "Retry-After: 1\r\n", b""),
+        match requests.fetch_add(1, SeqCst) {
+            0 => http_response("503 Busy", "Retry-After: 1\r\n", b""),
             _ => part(&own, start, end),
         }
     });
@@ -117,13 +117,13 @@ fn a_file_that_only_a_dishonest_source_has_is_never_named() {
 
 #[test]
 fn a_source_that_ignores_ranges_is_read_once() {
-    let asked = Arc::new(AtomicUsize::new(0));
-    let count = asked.clone();
+    let requests = Arc::new(AtomicUsize::new(0));
+    let count = requests.clone();
     fetch_from(move |file, _, _| {
         count.fetch_add(1, SeqCst);
-        answer("200 OK", "", file)
+        http_response("200 OK", "", file)
     });
-    assert_eq!(asked.load(SeqCst), 1);
+    assert_eq!(requests.load(SeqCst), 1);
 }
 
 #[test]
@@ -133,13 +133,15 @@ fn sources_may_send_more_or_less_than_the_range() {
 }
 
 #[test]
-fn a_source_that_breaks_off_and_then_ignores_ranges_is_asked_again() {
-    let asked = AtomicUsize::new(0);
-    fetch_from(move |file, start, end| match asked.fetch_add(1, SeqCst) {
-        0..3 => part(file, start, end),
-        3 => answer("200 OK", "Connection: close\r\n", file)[..500].to_vec(),
-        _ => answer("200 OK", "", file),
-    });
+fn a_source_that_breaks_off_and_then_ignores_ranges_is_retried() {
+    let requests = AtomicUsize::new(0);
+    fetch_from(
+        move |file, start, end| match requests.fetch_add(1, SeqCst) {
+            0..3 => part(file, start, end),
+            3 => http_response("200 OK", "Connection: close\r\n", file)[..500].to_vec(),
+            _ => http_response("200 OK", "", file),
+        },
+    );
 }
 
 #[test]
@@ -175,10 +177,10 @@ fn a_firewalled_source_calls_back() {
 fn a_download_resumes_after_a_restart_and_repairs_what_the_disk_lost() {
     let (world, file) = (World::new(), content(LENGTH));
     let hub = world.start("hub", |_| {});
-    let (limit, own) = (Arc::new(AtomicUsize::new(5 * PIECE)), file.clone());
-    let given = limit.clone();
+    let (limit, own) = (Arc::new(AtomicUsize::new(5 * CHUNK)), file.clone());
+    let served_limit = limit.clone();
     let _front = world.front("front", &hub, &file, move |start, end| {
-        match end <= given.load(SeqCst) {
+        match end <= served_limit.load(SeqCst) {
             true => part(&own, start, end),
             false => Vec::new(),
         }
@@ -192,10 +194,10 @@ fn a_download_resumes_after_a_restart_and_repairs_what_the_disk_lost() {
             .expect("it is known")
             .bytes
     };
-    wait_for("five pieces", || bytes(&node) == 5 * PIECE as u64);
+    wait_for("five pieces", || bytes(&node) == 5 * CHUNK as u64);
     world.run(node.shutdown());
-    let mut partial = file[..5 * PIECE].to_vec();
-    partial[PIECE + 1] ^= 1;
+    let mut partial = file[..5 * CHUNK].to_vec();
+    partial[CHUNK + 1] ^= 1;
     world.write(&format!("node/partial/{}", hash(&file)), &partial);
     world.write("node/downloads/mine.ogg", b"another file");
     limit.store(LENGTH, SeqCst);
@@ -206,7 +208,7 @@ fn a_download_resumes_after_a_restart_and_repairs_what_the_disk_lost() {
         .expect("it is known");
     assert_eq!(
         (status.sources[0].bytes, dishonest_sources(&status)),
-        ((LENGTH - 4 * PIECE) as u64, 0)
+        ((LENGTH - 4 * CHUNK) as u64, 0)
     );
     assert_eq!(
         world.fetch(&node, &file).name,
@@ -224,7 +226,7 @@ fn a_download_resumes_after_a_restart_and_repairs_what_the_disk_lost() {
 }
 
 #[test]
-fn a_file_beyond_the_quota_is_refused_with_the_key() {
+fn a_file_beyond_the_quota_is_rejected_with_the_key() {
     let (world, file) = (World::new(), content(LENGTH));
     let hub = world.start("hub", |section| {
         (section.download_bytes, section.download_patience) = (1000, Duration::from_millis(100))

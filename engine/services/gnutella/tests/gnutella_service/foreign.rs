@@ -43,7 +43,7 @@ fn run(class: &str, variable: &str) {
 }
 
 #[test]
-fn gtk_gnutella_connects_answers_and_uploads() {
+fn gtk_gnutella_connects_responds_and_uploads() {
     run("GtkGnutella", "HOLDFAST_GTK_GNUTELLA");
 }
 

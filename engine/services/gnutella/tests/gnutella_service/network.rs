@@ -5,7 +5,7 @@ use holdfast_gnutella_service::{Error, Gnutella, StartError};
 
 #[test]
 fn two_leaves_find_and_fetch_through_an_ultrapeer() {
-    let (world, file) = (World::new(), content(10 * PIECE + 7));
+    let (world, file) = (World::new(), content(10 * CHUNK + 7));
     let hub = world.start("hub", |_| {});
     let sharer = world.sharer("one", &hub, &file, |_| {});
     let node = world.leaf("two", &hub, |_| {});
@@ -80,14 +80,14 @@ fn a_port_that_is_taken_fails_the_start() {
 
 #[test]
 fn downloads_that_somebody_deleted_free_their_quota() {
-    let (world, one, other) = (World::new(), content(3 * PIECE), content(3 * PIECE + 1));
+    let (world, first_file, other) = (World::new(), content(3 * CHUNK), content(3 * CHUNK + 1));
     let hub = world.start("hub", |_| {});
-    let _sharers = [("one", &one), ("other", &other)]
+    let _sharers = [("one", &first_file), ("other", &other)]
         .map(|(name, file)| world.sharer(name, &hub, file, |_| {}));
     let node = world.leaf("node", &hub, |section| {
-        section.download_bytes = 5 * PIECE as u64
+        section.download_bytes = 5 * CHUNK as u64
     });
-    world.fetch(&node, &one);
+    world.fetch(&node, &first_file);
     std::fs::remove_dir_all(world.path("node/downloads")).expect("removed");
     world.fetch(&node, &other);
     assert_eq!(node.downloads(None, 9).len(), 1);
@@ -103,7 +103,7 @@ fn callers_beyond_the_sockets_are_turned_away() {
 
 #[test]
 fn downloads_without_a_source_hold_nobody_up() {
-    let (world, file) = (World::new(), content(PIECE));
+    let (world, file) = (World::new(), content(CHUNK));
     let hub = world.start("hub", |_| {});
     let _sharer = world.sharer("one", &hub, &file, |_| {});
     let node = world.leaf("node", &hub, |_| {});

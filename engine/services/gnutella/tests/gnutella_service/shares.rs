@@ -11,7 +11,7 @@ fn names(node: &Gnutella) -> Vec<String> {
 }
 
 #[test]
-fn links_hidden_files_and_data_folders_are_left_out() {
+fn links_hidden_files_and_data_directories_are_left_out() {
     let world = World::new();
     for name in [
         "top/a.txt",
@@ -36,7 +36,7 @@ fn links_hidden_files_and_data_folders_are_left_out() {
     world.share(&node, "top/deep");
     assert_eq!(names(&node), ["a.txt", "b.txt"]);
     assert_eq!(node.shares()[0].skipped, 3, "{:?}", node.shares());
-    for refused in [
+    for rejected in [
         "top/data",
         "top/data/log/1",
         "top/data/gnutella/partial",
@@ -45,8 +45,8 @@ fn links_hidden_files_and_data_folders_are_left_out() {
         "top/../outside",
         "missing",
     ] {
-        let shared = world.run(node.share(Share::Path(world.path(refused))));
-        assert!(matches!(shared, Err(Error::Invalid(_))), "{refused}");
+        let shared = world.run(node.share(Share::Path(world.path(rejected))));
+        assert!(matches!(shared, Err(Error::Invalid(_))), "{rejected}");
     }
     world.write("top/data/gnutella/downloads/got.txt", b"got");
     world.share(&node, "top/data/gnutella/downloads");

@@ -14,13 +14,13 @@ use std::{
 };
 use tokio::runtime::Runtime;
 
-pub const PIECE: usize = 16 << 10;
+pub const CHUNK: usize = 16 << 10;
 const TIMEOUT: Duration = Duration::from_secs(90);
 
 pub struct World {
     pub host: Host,
     runtime: Runtime,
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
 }
 
 impl World {
@@ -30,12 +30,12 @@ impl World {
             .enable_all()
             .build()
             .expect("a runtime");
-        let folder = tempfile::tempdir().expect("a folder");
-        let host = tokio_host::scratch_host(folder.path().to_owned(), runtime.handle().clone());
+        let directory = tempfile::tempdir().expect("a folder");
+        let host = tokio_host::scratch_host(directory.path().to_owned(), runtime.handle().clone());
         World {
             host,
             runtime,
-            folder,
+            directory,
         }
     }
 
@@ -47,7 +47,7 @@ impl World {
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.directory.path().join(name)
     }
 
     pub fn write(&self, name: &str, bytes: &[u8]) {
@@ -59,7 +59,7 @@ impl World {
     pub fn settings(&self, name: &str) -> Settings {
         let section = GnutellaSection {
             listen: "127.0.0.1:0".parse().ok(),
-            piece_bytes: PIECE as u64,
+            piece_bytes: CHUNK as u64,
             ..GnutellaSection::default()
         };
         Settings::new(section, self.path(name))
@@ -111,10 +111,10 @@ impl World {
         name: &str,
         hub: &Gnutella,
         bytes: &[u8],
-        answer: impl Fn(usize, usize) -> Vec<u8> + Send + Sync + 'static,
+        respond: impl Fn(usize, usize) -> Vec<u8> + Send + Sync + 'static,
     ) -> Gnutella {
         self.sharer(name, hub, bytes, |section| {
-            section.advertise = Some(serve(answer))
+            section.advertise = Some(serve(respond))
         })
     }
 
@@ -157,10 +157,13 @@ impl World {
 }
 
 #[track_caller]
-pub fn wait_for(what: &str, mut is_so: impl FnMut() -> bool) {
+pub fn wait_for(description: &str, mut is_so: impl FnMut() -> bool) {
     let began = Instant::now();
     while !is_so() {
-        assert!(began.elapsed() < TIMEOUT, "waited in vain for {what}");
+        assert!(
+            began.elapsed() < TIMEOUT,
+            "waited in vain for {description}"
+        );
         std::thread::sleep(Duration::from_millis(20));
     }
 }
@@ -174,7 +177,7 @@ pub fn hash(bytes: &[u8]) -> Sha1 {
 }
 
 /// An answer of HTTP.
-pub fn answer(status: &str, headers: &str, body: &[u8]) -> Vec<u8> {
+pub fn http_response(status: &str, headers: &str, body: &[u8]) -> Vec<u8> {
     [
         format!(
             "HTTP/1.1 {status}\r\n{headers}Content-Length: {}\r\n\r\n",
@@ -189,7 +192,7 @@ pub fn answer(status: &str, headers: &str, body: &[u8]) -> Vec<u8> {
 /// The answer that gives a part of a file.
 pub fn part(file: &[u8], start: usize, end: usize) -> Vec<u8> {
     let end = end.min(file.len());
-    answer(
+    http_response(
         "206 Partial Content",
         &format!(
             "Content-Range: bytes {start}-{}/{}\r\n",
@@ -200,25 +203,25 @@ pub fn part(file: &[u8], start: usize, end: usize) -> Vec<u8> {
     )
 }
 
-/// Starts a server that answers each request for a range with what `answer` returns. It closes after a `Connection: close`.
-fn serve(answer: impl Fn(usize, usize) -> Vec<u8> + Send + Sync + 'static) -> SocketAddrV4 {
-    let (listener, answer) = (
+/// Starts a server that answers each request for a range with what `respond` returns. It closes after a `Connection: close`.
+fn serve(respond: impl Fn(usize, usize) -> Vec<u8> + Send + Sync + 'static) -> SocketAddrV4 {
+    let (listener, respond) = (
         TcpListener::bind("127.0.0.1:0").expect("a port"),
-        Arc::new(answer),
+        Arc::new(respond),
     );
     let Ok(SocketAddr::V4(address)) = listener.local_addr() else {
         unreachable!("it listens on IPv4");
     };
     std::thread::spawn(move || {
         for stream in listener.incoming().flatten() {
-            let answer = answer.clone();
+            let respond = respond.clone();
             std::thread::spawn(move || {
                 for line in BufReader::new(&stream).lines().map_while(Result::ok) {
                     if let Some((first, last)) = line
                         .strip_prefix("Range: bytes=")
                         .and_then(|range| range.split_once('-'))
                     {
-                        let bytes = answer(
+                        let bytes = respond(
                             first.parse().expect("a number"),
                             last.parse::<usize>().expect("a number") + 1,
                         );
@@ -243,15 +246,15 @@ pub fn connect(node: &Gnutella) -> TcpStream {
 
 /// Sends bytes, and reads until the node closes.
 pub fn exchange(node: &Gnutella, request: &[u8]) -> String {
-    let (mut stream, mut answer) = (connect(node), Vec::new());
+    let (mut stream, mut response) = (connect(node), Vec::new());
     let ended = stream
         .write_all(request)
-        .and_then(|()| stream.read_to_end(&mut answer));
+        .and_then(|()| stream.read_to_end(&mut response));
     assert!(
         !ended.is_err_and(|error| error.kind() == std::io::ErrorKind::WouldBlock),
         "the node does not close"
     );
-    String::from_utf8_lossy(&answer).into_owned()
+    String::from_utf8_lossy(&response).into_owned()
 }
 
 pub fn get(node: &Gnutella, target: &str, headers: &str) -> String {

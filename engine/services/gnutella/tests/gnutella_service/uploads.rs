@@ -36,37 +36,37 @@ fn files_are_served_by_hash_and_by_name_in_ranges() {
         ("/get/0/other.txt", "", "404", "\r\n\r\n"),
         ("/get/0/../node/shares", "", "404", "\r\n\r\n"),
     ] {
-        let answer = get(&node, target, range);
+        let response = get(&node, target, range);
         assert!(
-            &answer[9..12] == status && answer.ends_with(end),
-            "{target}: {answer}"
+            &response[9..12] == status && response.ends_with(end),
+            "{target}: {response}"
         );
     }
     let two = format!(
         "HEAD {by_hash} HTTP/1.1\r\n\r\nGET {by_hash} HTTP/1.1\r\nRange: bytes=9-\r\nConnection: close\r\n\r\n"
     );
-    let answers = exchange(&node, two.as_bytes());
+    let responses = exchange(&node, two.as_bytes());
     for expected in [
         "Content-Length: 10\r\n",
         "Content-Range: bytes 9-9/10\r\n",
         &hash(FILE).urn(),
         "\r\n\r\nHTTP/1.1 206",
     ] {
-        assert!(answers.contains(expected), "{expected} in {answers}");
+        assert!(responses.contains(expected), "{expected} in {responses}");
     }
 }
 
 #[test]
-fn a_client_without_a_slot_is_told_to_come_back() {
+fn a_client_without_a_slot_is_advised_to_retry() {
     let world = World::new();
     let (node, by_hash) = start(&world, 1);
     let mut first = connect(&node);
     write!(first, "GET {by_hash} HTTP/1.1\r\n\r\n").expect("sent");
     first.read_exact(&mut [0; 12]).expect("an answer");
-    let refused = get(&node, &by_hash, "");
+    let rejected = get(&node, &by_hash, "");
     assert!(
-        refused.contains(" 503 ") && refused.contains("Retry-After: 5"),
-        "{refused}"
+        rejected.contains(" 503 ") && rejected.contains("Retry-After: 5"),
+        "{rejected}"
     );
     drop(first);
     wait_for("a free slot", || get(&node, &by_hash, "").ends_with("789"));
@@ -87,12 +87,12 @@ fn a_changed_file_is_served_only_under_its_new_hash() {
 }
 
 #[test]
-fn an_answer_names_its_file_and_a_range_of_another_version_gets_all() {
+fn a_response_names_its_file_and_a_range_of_another_version_gets_all() {
     let world = World::new();
     world.write("files/café 1.txt", b"some");
     let node = world.start("node", |_| {});
     world.share(&node, "files");
-    let ask = |tag: &str| {
+    let request = |tag: &str| {
         get(
             &node,
             "/get/0/caf%C3%A9%201.txt",
@@ -100,8 +100,8 @@ fn an_answer_names_its_file_and_a_range_of_another_version_gets_all() {
         )
     };
     assert!(
-        ask("old").ends_with("\r\n\r\nsome")
-            && ask(&hash(b"some").to_string()).ends_with("\r\n\r\nme")
+        request("old").ends_with("\r\n\r\nsome")
+            && request(&hash(b"some").to_string()).ends_with("\r\n\r\nme")
     );
-    assert!(ask("old").contains("filename*=UTF-8''caf%C3%A9%201.txt"));
+    assert!(request("old").contains("filename*=UTF-8''caf%C3%A9%201.txt"));
 }

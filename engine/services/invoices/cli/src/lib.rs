@@ -89,7 +89,7 @@ pub struct Target {
 
 /// Returns a closure that prefixes an error with the file name.
 fn about<E: ToString>(file: &Path) -> impl Fn(E) -> Failure {
-    move |why| Failure::Incomplete(format!("{}: {}", file.display(), why.to_string()))
+    move |reason| Failure::Incomplete(format!("{}: {}", file.display(), reason.to_string()))
 }
 
 fn contents(file: &Path) -> Result<Vec<u8>, Failure> {
@@ -189,10 +189,10 @@ impl Target {
             .await?;
         let id = percent_encode(found.summary.id.as_bytes()).replace('/', "%2F");
         let target = format!("/v1/invoices/id:{id}/file?format={format}");
-        let answer = client
+        let response = client
             .send(&Call::new(Method::GET, target, Effect::Read))
             .await?;
-        Ok((answer.body.into(), found.summary.name().to_owned()))
+        Ok((response.body.into(), found.summary.name().to_owned()))
     }
 }
 
@@ -213,10 +213,10 @@ fn validate(files: &[PathBuf], connection: &Connection) -> Result<(), Failure> {
                 fields.insert("file".to_owned(), json!(file));
                 print_json(&fields)?
             }
-            Err(why) if connection.json => {
-                print_json(&json!({"file": file, "is_valid": false, "error": why}))?
+            Err(reason) if connection.json => {
+                print_json(&json!({"file": file, "is_valid": false, "error": reason}))?
             }
-            Err(why) => eprintln!("{}: {why}", file.display()),
+            Err(reason) => eprintln!("{}: {reason}", file.display()),
             Ok(verdict) => print_verdict(file, &verdict)?,
         }
     }

@@ -123,7 +123,7 @@ pub fn compute_with(basis: Basis, named: &[NamedRate]) -> Result<Computed, TooLa
                 .collect(),
             adjustments: adjustments
                 .iter_mut()
-                .filter(|one| one.tax.as_ref().is_some_and(|tax| tax.key() == key))
+                .filter(|entry| entry.tax.as_ref().is_some_and(|tax| tax.key() == key))
                 .collect(),
             percent: tax.percent.0,
         };
@@ -137,7 +137,7 @@ pub fn compute_with(basis: Basis, named: &[NamedRate]) -> Result<Computed, TooLa
             amount,
         });
     }
-    taxes.sort_by_key(|one| (one.tax.category, -one.tax.percent));
+    taxes.sort_by_key(|entry| (entry.tax.category, -entry.tax.percent));
     let totals = totals(&lines, &adjustments, &taxes, basis.prepaid, basis.round_to)?;
     Ok(Computed {
         lines,
@@ -150,7 +150,10 @@ pub fn compute_with(basis: Basis, named: &[NamedRate]) -> Result<Computed, TooLa
 /// Returns each category and rate in a document, with the exemption reasons of its lines merged.
 fn rates(basis: &Basis) -> BTreeMap<Key, Tax> {
     let of_lines = basis.items.iter().map(|item| &item.line.tax);
-    let of_document = basis.reductions.iter().filter_map(|one| one.tax.as_ref());
+    let of_document = basis
+        .reductions
+        .iter()
+        .filter_map(|reduction| reduction.tax.as_ref());
     let mut all: BTreeMap<Key, Vec<&Tax>> = BTreeMap::new();
     for tax in of_lines.chain(of_document) {
         all.entry(tax.key()).or_default().push(tax);
@@ -241,7 +244,9 @@ fn line(
     let base = product
         .and_then(|product| currency.round(product))
         .ok_or(TooLarge)?;
-    let adjustments = reductions.iter().map(|one| adjustment(one, base));
+    let adjustments = reductions
+        .iter()
+        .map(|reduction| adjustment(reduction, base));
     line.adjustments = adjustments.collect::<Result<_, _>>()?;
     line.amount = sum(line.adjustments.iter().map(signed).chain([base]))?;
     line.tax = without_reasons(&line.tax);
@@ -252,9 +257,9 @@ fn line(
 /// Computes a document-level discount or charge, split into one part per applicable rate.
 fn spread(reduction: &Reduction, lines: &[Line]) -> Result<Vec<Adjustment>, TooLarge> {
     if let Some(tax) = &reduction.tax {
-        let whole = adjustment(reduction, sum(lines.iter().map(|line| line.amount))?)?;
+        let total = adjustment(reduction, sum(lines.iter().map(|line| line.amount))?)?;
         let tax = Some(without_reasons(tax));
-        return Ok(vec![Adjustment { tax, ..whole }]);
+        return Ok(vec![Adjustment { tax, ..total }]);
     }
     let mut bases: BTreeMap<Key, (&Tax, i64)> = BTreeMap::new();
     for line in lines {
@@ -271,17 +276,17 @@ fn spread(reduction: &Reduction, lines: &[Line]) -> Result<Vec<Adjustment>, TooL
         .values()
         .map(|(_, base)| (sign * base).max(0).unsigned_abs());
     let weights: Vec<u64> = weights.collect();
-    let whole = adjustment(reduction, sum(bases.values().map(|(_, base)| *base))?)?;
-    let is_mixed = whole.percent.is_some() && bases.values().any(|(_, base)| *base < 0);
+    let total = adjustment(reduction, sum(bases.values().map(|(_, base)| *base))?)?;
+    let is_mixed = total.percent.is_some() && bases.values().any(|(_, base)| *base < 0);
     let mut parts = Vec::new();
-    for ((tax, base), amount) in bases.values().zip(allocate(whole.amount, &weights)) {
+    for ((tax, base), amount) in bases.values().zip(allocate(total.amount, &weights)) {
         // A percentage of a negative amount is negative, which allocation cannot produce.
         let part = match is_mixed {
             true => adjustment(reduction, *base)?,
             false => Adjustment {
                 amount,
-                base: whole.base.map(|_| *base),
-                ..whole.clone()
+                base: total.base.map(|_| *base),
+                ..total.clone()
             },
         };
         let tax = Some((*tax).clone());
@@ -300,7 +305,7 @@ struct Rate<'a> {
 impl Rate<'_> {
     fn sum(&self) -> Result<i64, TooLarge> {
         let lines = self.lines.iter().map(|line| line.amount);
-        sum(lines.chain(self.adjustments.iter().map(|one| signed(one))))
+        sum(lines.chain(self.adjustments.iter().map(|adjustment| signed(adjustment))))
     }
 
     /// Returns the taxable amount and its VAT.
@@ -321,14 +326,15 @@ impl Rate<'_> {
         let net = |gross| share(gross, Decimal::ONE_HUNDRED, with_tax);
         let gross = self.sum()?;
         let tax = share(gross, self.percent, with_tax)?;
-        let lessen = |one: &mut Adjustment| {
-            (one.gross, one.amount) = (Some(one.amount), net(one.amount)?);
-            one.base = one.base.map(net).transpose()?;
+        let lessen = |adjustment: &mut Adjustment| {
+            (adjustment.gross, adjustment.amount) =
+                (Some(adjustment.amount), net(adjustment.amount)?);
+            adjustment.base = adjustment.base.map(net).transpose()?;
             Ok(())
         };
         self.adjustments
             .iter_mut()
-            .try_for_each(|one| lessen(one))?;
+            .try_for_each(|adjustment| lessen(adjustment))?;
         let weights: Vec<u64> = self
             .lines
             .iter()
@@ -380,13 +386,15 @@ fn totals(
     round_to: u32,
 ) -> Result<Totals, TooLarge> {
     let of_kind = |is_charge| {
-        let own = adjustments.iter().filter(|one| one.is_charge == is_charge);
-        sum(own.map(|one| one.amount))
+        let own = adjustments
+            .iter()
+            .filter(|entry| entry.is_charge == is_charge);
+        sum(own.map(|entry| entry.amount))
     };
     let lines = sum(lines.iter().map(|line| line.amount))?;
     let (discounts, charges) = (of_kind(false)?, of_kind(true)?);
     let net = sum([lines, -discounts, charges])?;
-    let tax = sum(taxes.iter().map(|one| one.amount))?;
+    let tax = sum(taxes.iter().map(|entry| entry.amount))?;
     let total = sum([net, tax])?;
     let unrounded = sum([total, -sum([prepaid])?])?;
     let step = round_to.max(1);

@@ -98,7 +98,7 @@ pub fn read_with(bytes: &[u8], options: &Options) -> Result<Sheet, SheetError> {
         }
     }
     let layout = Layout::of(&table, &columns)?;
-    reader.refuse_unknown_quantities(&layout.lines)?;
+    reader.reject_unknown_quantities(&layout.lines)?;
     let rows = layout.lines.iter().map(|record| reader.row(record));
     let mut rows = rows.collect::<Result<Vec<Row>, _>>()?;
     if rows.is_empty() {
@@ -108,7 +108,7 @@ pub fn read_with(bytes: &[u8], options: &Options) -> Result<Sheet, SheetError> {
     if rows.len() > MAX_ROWS {
         return Err(SHAPE.too_long());
     }
-    reader.refuse_tax_amounts(&layout.lines, &rows)?;
+    reader.reject_tax_amounts(&layout.lines, &rows)?;
     let (of_price, of_total) = reader.stated_prices();
     let proven = reader.totals_add_tax.then_some(Prices::Net);
     let prices = of_price.or(proven).or(of_total);
@@ -409,7 +409,7 @@ fn rate(row: &Row) -> Option<Decimal> {
 }
 
 /// Returns the fraction of a line's amount that remains after its percentage discount.
-fn kept(row: &Row) -> Decimal {
+fn remaining_fraction(row: &Row) -> Decimal {
     Decimal::ONE - row.discount_percent.unwrap_or_default().0 / Decimal::ONE_HUNDRED
 }
 
@@ -418,7 +418,7 @@ fn line_total(row: &Row, price: Number) -> Option<Decimal> {
         .quantity
         .0
         .checked_mul(price.0)?
-        .checked_mul(kept(row))?;
+        .checked_mul(remaining_fraction(row))?;
     amount.checked_sub(row.discount_amount.unwrap_or_default().0)
 }
 
@@ -429,12 +429,12 @@ fn price_for(row: &Row, total: Number, decimals: u32) -> Option<Number> {
         .checked_add(row.discount_amount.unwrap_or_default().0)?;
     let exact = match before.is_zero() {
         true => Decimal::ZERO,
-        false => before.checked_div(row.quantity.0.checked_mul(kept(row))?)?,
+        false => before.checked_div(row.quantity.0.checked_mul(remaining_fraction(row))?)?,
     };
     let mut prices =
         (decimals..=MAX_PRICE_DECIMALS).map(|decimals| Number(rounded(exact, decimals)));
-    let wanted = rounded(total.0, decimals);
+    let target = rounded(total.0, decimals);
     prices.find(|price| {
-        line_total(row, *price).is_some_and(|total| rounded(total, decimals) == wanted)
+        line_total(row, *price).is_some_and(|total| rounded(total, decimals) == target)
     })
 }

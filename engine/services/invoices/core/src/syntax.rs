@@ -14,7 +14,7 @@ const ONLINE_SERVICE: &str = "68";
 /// The placeholder number for a document that has none.
 const DRAFT: &str = "DRAFT";
 /// The default unit code, meaning "one".
-const ONE: &str = "C62";
+const DEFAULT_UNIT: &str = "C62";
 /// The UNTDID 1001 codes that EN 16931 treats as credit notes.
 const CREDIT_NOTES: [&str; 13] = [
     "81", "83", "261", "262", "296", "308", "381", "396", "420", "458", "502", "503", "532",
@@ -80,7 +80,7 @@ pub(crate) struct Stated {
 impl Stated {
     /// Returns the fields that differ from a plain document paid by bank transfer, if any.
     pub fn foreign(self) -> Option<Foreign> {
-        let has = |codes: &[&str]| self.means.iter().any(|one| codes.contains(&one.as_str()));
+        let has = |codes: &[&str]| self.means.iter().any(|code| codes.contains(&code.as_str()));
         let is_debit =
             has(&DIRECT_DEBITS) || (self.means.is_empty() && self.debit.mandate.is_some());
         let foreign = Foreign {
@@ -96,7 +96,7 @@ impl Stated {
 /// Returns the seller and the buyer with only the fields that EN 16931 allows for each.
 pub(crate) fn parties(document: &Document) -> (Party, Party) {
     let (mut seller, mut buyer) = (document.seller.clone(), document.buyer.clone());
-    let mut categories = document.taxes.iter().map(|one| one.tax.category);
+    let mut categories = document.taxes.iter().map(|total| total.tax.category);
     // BR-O-02
     if categories.any(|category| category == Category::OutsideScope) {
         (seller.vat_id, buyer.vat_id) = (None, None);
@@ -178,7 +178,10 @@ impl<'a> Output<'a> {
 
     /// Returns a line's price, and the quantity that it is for unless that is 1.
     pub fn price(self, document: &Document, line: &Line) -> (Number, Option<Number>) {
-        let adjustments = line.adjustments.iter().map(|one| one.sign() * one.amount);
+        let adjustments = line
+            .adjustments
+            .iter()
+            .map(|adjustment| adjustment.sign() * adjustment.amount);
         let base = document
             .currency
             .major(line.amount - adjustments.sum::<i64>());
@@ -218,7 +221,12 @@ pub(crate) fn amount(currency: Currency, amount: i64) -> Number {
 
 /// Returns the totals of the discounts and of the charges. Each is written only if the document has any.
 pub(crate) fn adjustment_totals(document: &Document) -> (Option<i64>, Option<i64>) {
-    let has = |sign| document.adjustments.iter().any(|one| one.sign() == sign);
+    let has = |sign| {
+        document
+            .adjustments
+            .iter()
+            .any(|adjustment| adjustment.sign() == sign)
+    };
     let totals = document.totals;
     (
         has(-1).then_some(totals.discounts),
@@ -232,13 +240,13 @@ pub(crate) fn unless_zero(amount: i64) -> Option<i64> {
 
 /// Returns the reason for a discount or a charge, which is mandatory (BR-33, BR-38).
 pub(crate) fn reason(adjustment: &Adjustment, language: Language) -> &str {
-    let given = adjustment.reason.as_deref();
-    let given = given.filter(|reason| {
+    let stated = adjustment.reason.as_deref();
+    let stated = stated.filter(|reason| {
         reason
             .chars()
             .any(|c| !c.is_whitespace() && !c.is_control())
     });
-    given.unwrap_or(match (language, adjustment.is_charge) {
+    stated.unwrap_or(match (language, adjustment.is_charge) {
         (Language::En, false) => "Discount",
         (Language::En, true) => "Charge",
         (Language::De, false) => "Rabatt",
@@ -263,7 +271,9 @@ pub(crate) fn exemption(tax: &Tax) -> (Option<&str>, Option<&str>) {
 
 pub(crate) fn read_category(element: Element) -> Result<Category, ReadError> {
     let code = element.content();
-    let known = Category::ALL.into_iter().find(|one| one.code() == code);
+    let known = Category::ALL
+        .into_iter()
+        .find(|category| category.code() == code);
     known.ok_or_else(|| {
         let codes = Category::ALL.map(Category::code).join(", ");
         element.error(format!("`{code}` is not one of the VAT categories {codes}"))
@@ -272,14 +282,17 @@ pub(crate) fn read_category(element: Element) -> Result<Category, ReadError> {
 
 pub(crate) fn unit(line: &Line) -> &str {
     if line.unit.is_empty() {
-        ONE
+        DEFAULT_UNIT
     } else {
         &line.unit
     }
 }
 
 pub(crate) fn read_unit(quantity: Element) -> String {
-    quantity.attribute("unitCode").unwrap_or(ONE).to_owned()
+    quantity
+        .attribute("unitCode")
+        .unwrap_or(DEFAULT_UNIT)
+        .to_owned()
 }
 
 /// Reads a line's quantity and unit price. `price` contains an amount and its base quantity.

@@ -126,13 +126,14 @@ impl<'a> Element<'a> {
         path: &str,
         read: impl FnOnce(Element<'a>) -> Result<T, ReadError>,
     ) -> Result<Option<T>, ReadError> {
-        let is_filled =
-            |one: &Element| one.children().next().is_some() || !one.content().is_empty();
+        let is_filled = |element: &Element| {
+            element.children().next().is_some() || !element.content().is_empty()
+        };
         self.all(path).find(is_filled).map(read).transpose()
     }
 
     /// Reads every element at a path.
-    pub fn each<T>(
+    pub fn read_all<T>(
         self,
         path: &str,
         read: impl FnMut(Element<'a>) -> Result<T, ReadError>,
@@ -202,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn deep_nesting_is_refused() {
+    fn deep_nesting_is_rejected() {
         for level in [
             "<a>",
             "<a b='/>'>",
@@ -219,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn a_dtd_is_refused() {
+    fn a_dtd_is_rejected() {
         assert!(content(b"<!DOCTYPE a [<!ENTITY b 'c'>]><a>&b;</a>").is_err());
     }
 

@@ -123,7 +123,7 @@ impl Checker {
             (Some(stated), _)
                 if stated.is_zero()
                     && stated.is_sign_negative()
-                    && expected.is_none_or(|it| it.is_zero()) =>
+                    && expected.is_none_or(|value| value.is_zero()) =>
             {
                 format!(" Stated {stated}; write zero without a minus sign.")
             }
@@ -175,7 +175,7 @@ impl Checker {
 
     /// Asserts that the amount at a path, if there is one, has at most two decimal places.
     pub fn two_decimals<const N: usize>(&self, rule: RuleId, node: Node<'_>, path: [Symbol; N]) {
-        self.two_decimals_in(rule, self.one(node.all(path)));
+        self.two_decimals_in(rule, self.single(node.all(path)));
     }
 
     /// Asserts that an amount, if there is one, has at most two decimal places.
@@ -248,7 +248,7 @@ impl Checker {
     }
 
     /// Returns the first element where a rule needs a single value. Records a fatal finding if there is a second.
-    pub fn one<'a>(&self, mut nodes: impl Iterator<Item = Node<'a>>) -> Option<Node<'a>> {
+    pub fn single<'a>(&self, mut nodes: impl Iterator<Item = Node<'a>>) -> Option<Node<'a>> {
         let first = nodes.next()?;
         if let Some(second) = nodes.next() {
             let name = second.local_name();
@@ -261,12 +261,12 @@ impl Checker {
 
     /// Returns the trimmed text of the single element at a path, or an empty string if there is none.
     pub fn trimmed<'a, const N: usize>(&self, node: Node<'a>, path: [Symbol; N]) -> &'a str {
-        self.one(node.all(path)).map_or("", Node::trimmed)
+        self.single(node.all(path)).map_or("", Node::trimmed)
     }
 
     /// Returns the single number at a path.
     pub fn number<'a, const N: usize>(&self, node: Node<'a>, path: [Symbol; N]) -> Stated<'a> {
-        Stated::new(node, self.one(node.all(path)))
+        Stated::new(node, self.single(node.all(path)))
     }
 
     /// Returns whether no violation has been recorded.

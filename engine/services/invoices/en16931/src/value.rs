@@ -69,14 +69,14 @@ pub(crate) fn has_two_decimals_at_most(text: &str) -> bool {
     after_point.nth(3).is_none()
 }
 
-/// Rounds to `places` decimal places. Halves round towards positive infinity, as in XPath.
-pub(crate) fn round(value: Decimal, places: u32) -> Decimal {
+/// Rounds to `decimals` decimal places. Halves round towards positive infinity, as in XPath.
+pub(crate) fn round(value: Decimal, decimals: u32) -> Decimal {
     let strategy = if value.is_sign_negative() {
         RoundingStrategy::MidpointTowardZero
     } else {
         RoundingStrategy::MidpointAwayFromZero
     };
-    value.round_dp_with_strategy(places, strategy)
+    value.round_dp_with_strategy(decimals, strategy)
 }
 
 /// Rounds to two decimal places.

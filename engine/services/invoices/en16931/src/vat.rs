@@ -48,13 +48,13 @@ pub(crate) const SPLIT_PAYMENT: &str = "B";
 
 /// The kind of invoice element that assigns a VAT category to its own amount.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum Site {
     Line,
     Allowance,
     Charge,
 }
 
-impl From<Adjustment> for Place {
+impl From<Adjustment> for Site {
     fn from(adjustment: Adjustment) -> Self {
         match adjustment {
             Adjustment::Allowance => Self::Allowance,
@@ -118,13 +118,13 @@ impl Category {
     }
 
     /// Returns the rule that requires the parties' identifiers when this kind of element uses the category.
-    pub fn identifiers_rule(self, place: Place) -> RuleId {
-        self.rule(2 + place as usize)
+    pub fn identifiers_rule(self, site: Site) -> RuleId {
+        self.rule(2 + site as usize)
     }
 
     /// Returns the rule that constrains the rate for this kind of element.
-    pub fn rate_rule(self, place: Place) -> RuleId {
-        self.rule(5 + place as usize)
+    pub fn rate_rule(self, site: Site) -> RuleId {
+        self.rule(5 + site as usize)
     }
 
     /// Returns whether the parties have the identifiers that the category needs, and none that it forbids.
@@ -141,15 +141,15 @@ impl Category {
     }
 
     /// Checks the rate of a line, an allowance or a charge.
-    pub fn check_rate(self, check: &Checker, place: Place, tax: Node<'_>, rate: Symbol) {
-        let rule = self.rate_rule(place);
+    pub fn check_rate(self, check: &Checker, site: Site, tax: Node<'_>, rate: Symbol) {
+        let rule = self.rate_rule(site);
         let test: fn(Decimal) -> bool = match (self, check.syntax()) {
             (OutOfScope, _) => return check.forbid(rule, tax.first([rate])),
             (Standard, _) | (CanaryIslands, Syntax::Cii) => |rate| sign(rate).is_gt(),
             (CanaryIslands | CeutaAndMelilla, _) => |rate| sign(rate).is_ge(),
             (_, syntax) => zero_test(syntax),
         };
-        check.one(tax.all([rate]));
+        check.single(tax.all([rate]));
         check.any_number(rule, tax, [rate], test);
     }
 
@@ -262,7 +262,7 @@ impl Tally {
     /// Adds an amount. If its element has several categories and rates, it is counted once per combination.
     pub fn add(
         &mut self,
-        place: Place,
+        site: Site,
         amount: Decimal,
         categories: impl Iterator<Item = Category>,
         rates: impl Iterator<Item = Decimal>,
@@ -271,10 +271,10 @@ impl Tally {
         for category in distinct(categories) {
             let mut add = |rate| {
                 let sums = self.0.entry((category, rate)).or_default();
-                match place {
-                    Place::Line => sums.lines += amount,
-                    Place::Allowance => sums.allowances += amount,
-                    Place::Charge => sums.charges += amount,
+                match site {
+                    Site::Line => sums.lines += amount,
+                    Site::Allowance => sums.allowances += amount,
+                    Site::Charge => sums.charges += amount,
                 }
             };
             if category.is_taxed() {

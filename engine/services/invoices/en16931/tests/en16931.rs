@@ -19,13 +19,15 @@ const UBL: &str = include_str!("invoice-ubl.xml");
 const CII: &str = include_str!("invoice-cii.xml");
 
 /// Returns the files in the subfolders of a folder.
-fn files(folder: &Path) -> BTreeSet<PathBuf> {
-    let list = |folder: &Path| {
-        fs::read_dir(folder)
+fn files(directory: &Path) -> BTreeSet<PathBuf> {
+    let list = |directory: &Path| {
+        fs::read_dir(directory)
             .unwrap()
             .map(|entry| entry.unwrap().path())
     };
-    list(folder).flat_map(|folder| list(&folder)).collect()
+    list(directory)
+        .flat_map(|directory| list(&directory))
+        .collect()
 }
 
 fn report(xml: impl AsRef<[u8]>) -> Report {
@@ -43,16 +45,21 @@ fn edit(xml: &str, old: &str, new: &str) -> String {
 }
 
 fn summary(xml: impl AsRef<[u8]>) -> Vec<String> {
-    let describe = |it: &Finding| format!("{} {} {}: {}", it.rule, it.line, it.path, it.message);
+    let describe = |finding: &Finding| {
+        format!(
+            "{} {} {}: {}",
+            finding.rule, finding.line, finding.path, finding.message
+        )
+    };
     report(xml).findings.iter().map(describe).collect()
 }
 
 #[test]
 fn official_examples_are_valid() {
-    let Some(folder) = public("en16931/examples") else {
+    let Some(directory) = public("en16931/examples") else {
         return;
     };
-    let files = files(&folder);
+    let files = files(&directory);
     assert_eq!(files.len(), 33);
     for file in files {
         let report = report(fs::read(&file).unwrap());
@@ -67,11 +74,11 @@ fn official_examples_are_valid() {
 
 #[test]
 fn official_unit_tests_get_their_verdicts() {
-    let Some(folder) = public("en16931/unit-tests") else {
+    let Some(directory) = public("en16931/unit-tests") else {
         return;
     };
-    let (mut count, mut wrong) = (0, Vec::new());
-    for file in files(&folder) {
+    let (mut count, mut mismatches) = (0, Vec::new());
+    for file in files(&directory) {
         let text = fs::read_to_string(&file).unwrap();
         let set = roxmltree::Document::parse(&text).unwrap();
         for test in set.descendants().filter(|node| node.has_tag_name("test")) {
@@ -87,11 +94,11 @@ fn official_unit_tests_get_their_verdicts() {
                 let rule = outcome.text().unwrap().trim();
                 if findings
                     .iter()
-                    .find(|it| it.rule == rule)
-                    .map(|it| it.is_fatal)
+                    .find(|finding| finding.rule == rule)
+                    .map(|finding| finding.is_fatal)
                     != expected
                 {
-                    wrong.push(format!(
+                    mismatches.push(format!(
                         "{file:?} at {}: {rule}",
                         set.text_pos_at(test.range().start)
                     ));
@@ -99,25 +106,25 @@ fn official_unit_tests_get_their_verdicts() {
             }
         }
     }
-    assert_eq!((count, wrong), (586, vec![]));
+    assert_eq!((count, mismatches), (586, vec![]));
 }
 
 #[test]
 fn every_official_rule_is_known_with_its_flag() {
-    let Some(folder) = public("en16931/rules") else {
+    let Some(directory) = public("en16931/rules") else {
         return;
     };
     for (syntax, file) in [(Syntax::Ubl, "ubl.sch"), (Syntax::Cii, "cii.sch")] {
-        let text = fs::read_to_string(folder.join(file)).unwrap();
+        let text = fs::read_to_string(directory.join(file)).unwrap();
         let schematron = roxmltree::Document::parse(&text).unwrap();
         let assertions = schematron
             .descendants()
             .filter(|node| node.has_tag_name("assert"));
         let official: BTreeSet<_> = assertions
-            .map(|it| {
+            .map(|node| {
                 (
-                    it.attribute("id").unwrap(),
-                    it.attribute("flag") == Some("fatal"),
+                    node.attribute("id").unwrap(),
+                    node.attribute("flag") == Some("fatal"),
                 )
             })
             .collect();
@@ -130,7 +137,7 @@ fn every_official_rule_is_known_with_its_flag() {
 
 /// `HOLDFAST_DAMAGE="seed count"` runs a larger or another sample.
 #[test]
-fn damaged_examples_break_the_same_rules_as_under_saxon() {
+fn corrupt_examples_break_the_same_rules_as_under_saxon() {
     if holdfast_fixtures::left_out() {
         return;
     }
@@ -140,11 +147,11 @@ fn damaged_examples_break_the_same_rules_as_under_saxon() {
     let Some(python) = env::var_os("HOLDFAST_SAXON") else {
         return skip("en16931: HOLDFAST_SAXON does not name saxonche and lxml");
     };
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let sample = env::var("HOLDFAST_DAMAGE").unwrap_or("16931 300".to_owned());
     let output = Command::new(Path::new(&python).join("bin/python3"))
         .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/damage.py"))
-        .args([&data, folder.path()])
+        .args([&data, directory.path()])
         .args(sample.split(' '))
         .output()
         .expect("Python runs");
@@ -162,7 +169,7 @@ fn damaged_examples_break_the_same_rules_as_under_saxon() {
     assert!(
         differences.is_empty(),
         "kept in {:?}:\n{}",
-        folder.keep(),
+        directory.keep(),
         differences.join("\n")
     );
 }
@@ -178,11 +185,11 @@ fn difference_from_saxon(verdict: &str) -> Option<String> {
             .is_valid()
             .then(|| format!("{file}: Saxon stops, but we find it valid"));
     }
-    let label = |it: &Finding| {
+    let label = |finding: &Finding| {
         format!(
             "{} {}",
-            if it.is_fatal { "fatal" } else { "warning" },
-            it.rule
+            if finding.is_fatal { "fatal" } else { "warning" },
+            finding.rule
         )
     };
     let ours: BTreeSet<_> = report.findings.iter().map(label).collect();
@@ -196,7 +203,7 @@ fn difference_from_saxon(verdict: &str) -> Option<String> {
 }
 
 #[test]
-fn a_wrong_sum_names_the_place_and_both_values() {
+fn a_wrong_sum_names_the_location_and_both_values() {
     assert_eq!(
         summary(edit(
             UBL,
@@ -225,7 +232,10 @@ fn the_edge_of_a_tolerance_falls_as_under_saxon() {
     // In floating point 101.10 - 1 is just below 100.10, so a difference of exactly 1 passes there, but not at 101.00.
     let breaks = |line: &str, taxable: &str| {
         let xml = edit(&edit(UBL, ">60.00<", line), ">100.00<", taxable);
-        report(xml).findings.iter().any(|it| it.rule == "BR-S-08")
+        report(xml)
+            .findings
+            .iter()
+            .any(|finding| finding.rule == "BR-S-08")
     };
     assert!(!breaks(">60.00<", ">100.99<"));
     assert!(breaks(">60.00<", ">101.00<"));
@@ -233,7 +243,7 @@ fn the_edge_of_a_tolerance_falls_as_under_saxon() {
 }
 
 #[test]
-fn a_negative_zero_is_refused_as_under_saxon() {
+fn a_negative_zero_is_rejected_as_under_saxon() {
     let findings = summary(edit(
         UBL,
         ">40.00</cbc:PriceAmount>",
@@ -270,7 +280,7 @@ fn fatal_findings_come_before_warnings() {
 
 #[test]
 fn a_malformed_value_is_one_fatal_finding() {
-    for (xml, old, new, place) in [
+    for (xml, old, new, location) in [
         (
             UBL,
             ">60.00<",
@@ -315,7 +325,7 @@ fn a_malformed_value_is_one_fatal_finding() {
         else {
             panic!("{new}: {findings:#?}");
         };
-        assert!(path.ends_with(place), "{path}");
+        assert!(path.ends_with(location), "{path}");
     }
 }
 
@@ -334,7 +344,7 @@ fn files_are_read_however_they_were_saved() {
     let latin1 = |label| {
         edit(&xml, "UTF-8", label)
             .chars()
-            .map(|it| it as u8)
+            .map(|letter| letter as u8)
             .collect()
     };
     let wide = edit(&xml, "UTF-8", "UTF-16");
@@ -375,7 +385,7 @@ fn an_envelope_is_unwrapped() {
 }
 
 #[test]
-fn other_input_is_refused_with_its_cause_and_line() {
+fn other_input_is_rejected_with_its_cause_and_line() {
     for (input, expected) in [
         (" \n".to_owned(), "line 1: the file is empty"),
         ("{}".to_owned(), "line 1: the file is not XML"),
@@ -421,7 +431,7 @@ fn other_input_is_refused_with_its_cause_and_line() {
 }
 
 #[test]
-fn malformed_xml_is_refused_with_its_cause_and_line() {
+fn malformed_xml_is_rejected_with_its_cause_and_line() {
     let number = |text: &str| edit(UBL, "R-1", text);
     for (input, expected) in [
         (
@@ -494,7 +504,10 @@ fn many_lines_and_breakdowns_give_a_short_report() {
         });
         let findings = report(xml).findings;
         assert_eq!(
-            findings.iter().filter(|it| it.rule == "BR-S-08").count(),
+            findings
+                .iter()
+                .filter(|finding| finding.rule == "BR-S-08")
+                .count(),
             20
         );
     }
@@ -545,14 +558,14 @@ proptest! {
     })]
 
     #[test]
-    fn damaged_bytes_never_panic(
+    fn corrupt_bytes_never_panic(
         is_ubl: bool,
         edits in vec((any::<Index>(), 0..4usize, splinter()), 1..4),
         cut: Index,
     ) {
         let mut bytes = Vec::from(if is_ubl { UBL } else { CII });
-        for (place, removed, inserted) in edits {
-            let start = place.index(bytes.len() - removed);
+        for (position, removed, inserted) in edits {
+            let start = position.index(bytes.len() - removed);
             bytes.splice(start..start + removed, inserted);
         }
         let _ = validate(&bytes);
@@ -573,10 +586,10 @@ fn extreme_number() -> impl Strategy<Value = String> {
         0..35usize,
         0..3usize,
     );
-    parts.prop_map(|(sign, whole, zeros, last)| {
+    parts.prop_map(|(sign, integer_digits, zeros, last)| {
         format!(
             "{sign}{}.{}{}",
-            "9".repeat(whole),
+            "9".repeat(integer_digits),
             "0".repeat(zeros),
             "9".repeat(last)
         )

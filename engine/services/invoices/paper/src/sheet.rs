@@ -186,7 +186,10 @@ pub(crate) fn payment_reference(document: &Document) -> Option<&String> {
 
 /// Returns the holder of the account to pay into.
 pub(crate) fn account_name(document: &Document) -> &String {
-    let payee = document.foreign.as_ref().and_then(|it| it.payee.as_ref());
+    let payee = document
+        .foreign
+        .as_ref()
+        .and_then(|foreign| foreign.payee.as_ref());
     let holder = document.payment.account_name.as_ref();
     holder.or(payee).unwrap_or(&document.seller.name)
 }
@@ -246,7 +249,7 @@ impl<'a> Author<'a> {
         fill(self.words.dated, &[("number", number), ("date", &date)])
     }
 
-    fn asks_for_payment(&self) -> bool {
+    fn requests_payment(&self) -> bool {
         self.document.kind == Kind::Invoice && self.document.totals.payable > 0
     }
 
@@ -313,7 +316,8 @@ impl<'a> Author<'a> {
     }
 
     fn is_direct_debit(&self) -> bool {
-        self.foreign().is_some_and(|it| it.direct_debit.is_some())
+        self.foreign()
+            .is_some_and(|foreign| foreign.direct_debit.is_some())
     }
 
     /// Returns the specific title for the document's UNTDID 1001 type code, if there is one.
@@ -346,7 +350,7 @@ impl<'a> Author<'a> {
         if self.document.number.is_none() {
             return Some(self.words.draft_summary.to_owned());
         }
-        if !self.asks_for_payment() {
+        if !self.requests_payment() {
             return None;
         }
         if self.is_charged() {
@@ -357,7 +361,9 @@ impl<'a> Author<'a> {
             return Some(fill(self.words.debit_summary, &[("amount", &amount)]));
         }
         // If there is also a bank account, a card is only one of the payment options.
-        if self.foreign().is_some_and(|it| it.is_paid_by_card)
+        if self
+            .foreign()
+            .is_some_and(|foreign| foreign.is_paid_by_card)
             && self.document.payment.iban.is_none()
         {
             return Some(fill(self.words.card_summary, &[("amount", &amount)]));
@@ -523,7 +529,12 @@ impl<'a> Author<'a> {
                 false => totals.lines,
             };
             sums.push(self.sum(words.subtotal, subtotal, Emphasis::Step));
-            sums.extend(document.adjustments.iter().map(|one| self.adjustment(one)));
+            sums.extend(
+                document
+                    .adjustments
+                    .iter()
+                    .map(|adjustment| self.adjustment(adjustment)),
+            );
         }
         let taxes = document.taxes.iter().flat_map(|tax| self.tax(tax));
         let total = self.sum(words.total, totals.total, Emphasis::Total);
@@ -558,10 +569,10 @@ impl<'a> Author<'a> {
 
     fn account(&self) -> Vec<Fact> {
         let (document, payment) = (self.document, &self.document.payment);
-        let asks_for_transfer =
-            self.asks_for_payment() && !self.is_direct_debit() && !self.is_charged();
+        let requests_transfer =
+            self.requests_payment() && !self.is_direct_debit() && !self.is_charged();
         let local = self.supplement;
-        if !asks_for_transfer || payment.iban.is_none() && local.account_number.is_none() {
+        if !requests_transfer || payment.iban.is_none() && local.account_number.is_none() {
             return Vec::new();
         }
         facts([

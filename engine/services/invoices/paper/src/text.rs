@@ -104,7 +104,7 @@ fn table(sheet: &Sheet) -> Vec<String> {
         GAP + cells.fold(head.figures[column].width(), usize::max)
     });
     let rule = "-".repeat(COLUMNS);
-    let rows: Vec<_> = sheet.rows.iter().map(|one| row(one, widths)).collect();
+    let rows: Vec<_> = sheet.rows.iter().map(|item| row(item, widths)).collect();
     let is_airy = rows.iter().any(|lines| lines.len() > 1);
     let body = if is_airy {
         rows.join(&String::new())
@@ -115,11 +115,11 @@ fn table(sheet: &Sheet) -> Vec<String> {
 }
 
 fn row(row: &Row, widths: [usize; 4]) -> Vec<String> {
-    let room = COLUMNS.saturating_sub(widths.iter().sum());
-    let columns = if room < NARROWEST_DESCRIPTION {
+    let available = COLUMNS.saturating_sub(widths.iter().sum());
+    let columns = if available < NARROWEST_DESCRIPTION {
         COLUMNS
     } else {
-        room
+        available
     };
     let mut all = lines(&row.name, columns);
     all.resize(all.len().max(1), String::new());
@@ -132,7 +132,7 @@ fn row(row: &Row, widths: [usize; 4]) -> Vec<String> {
     let figures: String = cells
         .map(|(figure, width)| spread("", figure, width))
         .collect();
-    match room {
+    match available {
         NARROWEST_DESCRIPTION.. => all[0] = spread(&all[0], &figures, COLUMNS),
         1.. => all.push(spread("", &figures, COLUMNS)),
         0 => all.extend(indented(&row.figures.join(" | "), GAP, COLUMNS)),

@@ -13,7 +13,8 @@ use crate::{
     types::{BankLine, LineState},
 };
 use holdfast_api::{
-    Answer, Consistency, HandlerResult, Parts, Problem, Query, ReplyBody, RequestContext, Scope,
+    Consistency, HandlerResult, Parts, Problem, Query, ReplyBody, RequestContext, Scope,
+    TypedResponse,
     call::json_reply,
     list_request, operations,
     table::{Call, Operation, Reply},
@@ -209,12 +210,14 @@ async fn import_on_old_cluster(
         .0
         .done;
         let ids: Vec<String> = some.iter().map(|line| line.id.clone()).collect();
-        let kept = move |tables: Reader<'_>| {
+        let read_lines = move |tables: Reader<'_>| {
             ids.iter()
                 .filter_map(|id| old_line(tables, id).transpose())
                 .collect::<Applied<Vec<_>>>()
         };
-        reply.lines.extend(read_back(call.backend, kept).await?);
+        reply
+            .lines
+            .extend(read_back(call.backend, read_lines).await?);
     }
     reply.outgoing = (all.len() - reply.lines.len()) as u32;
     Ok(json_reply(&reply))
@@ -238,7 +241,7 @@ operations! {
             "Alias of `engine bank lines` for the lines that concern invoices",
             "A page of lines, oldest first.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("bank-lines", &[]),
         header: "STATE  DATE  AMOUNT  PAYER  INVOICES",
         show: |page| page.items.iter().map(show::bank_line).collect();
@@ -252,14 +255,14 @@ operations! {
             "Alias of `engine bank assign --invoices`",
             Reply::json::<BankLine>("The line."),
         )
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .with_body::<Self>("The invoices.")
         .verb("assign", &[("invoices", "")]),
         show: show::bank_line;
 
     /// Dismisses a bank line that is not an invoice payment.
     Dismiss: Named => BankLine, at "/v1/invoices/bank-lines/{id}/dismiss",
-        by |asked, Named { id }| assign(asked, id, Vec::new()),
+        by |context, Named { id }| assign(context, id, Vec::new()),
         Operation::change::<Self>(
             Method::POST,
             "invoicesDismiss",
@@ -267,13 +270,13 @@ operations! {
             "Remove a line from `bank-lines`; prefer `engine bank assign --ledger-account`, which also books it",
             Reply::json::<BankLine>("The line."),
         )
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .verb("dismiss", &[]),
         show: show::bank_line;
 }
 
 async fn bank_lines(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: BankLinesRequest,
 ) -> HandlerResult<Page<BankLine>> {
     let state = request.state.unwrap_or(LineState::Unmatched);
@@ -294,10 +297,10 @@ async fn bank_lines(
         }
         Ok(lines)
     };
-    let (found, next) = asked
-        .list(&request.list(), PAGE, read, |(place, _)| AtRow(*place))
+    let (found, next) = context
+        .list(&request.list(), PAGE, read, |(row_id, _)| AtRow(*row_id))
         .await?;
-    Ok(Page::answer((
+    Ok(Page::response((
         found.into_iter().map(|(_, line)| line).collect(),
         next,
     )))
@@ -315,13 +318,13 @@ pub struct AssignRequest {
 }
 
 async fn assign(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     id: String,
     invoices: Vec<String>,
-) -> Result<Answer<BankLine>, Problem> {
-    let wanted = id.clone();
-    let row = (asked.backend).read_tables(Consistency::Linearizable, move |tables| {
-        holdfast_bank::find(tables, &wanted)
+) -> Result<TypedResponse<BankLine>, Problem> {
+    let line_id = id.clone();
+    let row = (context.backend).read_tables(Consistency::Linearizable, move |tables| {
+        holdfast_bank::find(tables, &line_id)
     });
     let line = id.clone();
     let is_replayed = if row.await?.as_ref().is_some_and(is_visible) {
@@ -332,10 +335,10 @@ async fn assign(
             let target = Target::Items(service, invoices);
             holdfast_bank::Operation::Assign { line, target }
         };
-        let importer = bank(asked.parts).importer(asked.backend, asked.caller());
+        let importer = bank(context.parts).importer(context.backend, context.caller());
         importer.await?.propose(operation).await?.1
     } else {
-        propose(&asked, Order::Assign { line, invoices }).await?.1
+        propose(&context, Order::Assign { line, invoices }).await?.1
     };
 
     let read = move |tables: Reader<'_>| match holdfast_bank::find(tables, &id)? {
@@ -343,15 +346,15 @@ async fn assign(
         None => Ok(old_line(tables, &id)?
             .expect("a line is deleted only when the bank book takes it over")),
     };
-    Ok(Answer::from(read_back(asked.backend, read).await?).replayed(is_replayed))
+    Ok(TypedResponse::from(read_back(context.backend, read).await?).replayed(is_replayed))
 }
 
 async fn handle_assign(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     AssignRequest { id, invoices }: AssignRequest,
 ) -> HandlerResult<BankLine> {
     match invoices.is_empty() {
         true => Err(Problem::bad_request("`invoices` must not be empty")),
-        false => assign(asked, id, invoices).await,
+        false => assign(context, id, invoices).await,
     }
 }

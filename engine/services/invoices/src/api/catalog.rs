@@ -14,7 +14,7 @@ use crate::{
     upgrader,
 };
 use holdfast_api::{
-    Answer, Consistency, Problem, RequestContext, Typed, operations,
+    Consistency, Problem, RequestContext, Typed, TypedResponse, operations,
     page::ListRequest,
     show,
     table::{Operation, Reply},
@@ -30,17 +30,20 @@ fn found<R: Record>(tables: Reader<'_>, id: &str) -> Applied<R> {
     store::record(tables, id)?.ok_or_else(|| not_found(format!("{} `{id}` not found", R::KIND)))
 }
 
-async fn set<R: Record>(asked: RequestContext<'_>, mut record: R) -> Result<Answer<R>, Problem> {
+async fn set<R: Record>(
+    context: RequestContext<'_>,
+    mut record: R,
+) -> Result<TypedResponse<R>, Problem> {
     record.tidy().map_err(Problem::bad_request)?;
     if record.needs_upgrade() {
-        upgrader::require(asked.backend).await?;
+        upgrader::require(context.backend).await?;
     } else if R::KIND == Seller::KIND {
-        let enabled = upgrader::enable_if_supported(&asked.backend.tables).await;
-        enabled.map_err(|error| asked.backend.not_carried_out(error))?;
+        let enabled = upgrader::enable_if_supported(&context.backend.tables).await;
+        enabled.map_err(|error| context.backend.not_applied(error))?;
     }
 
     let (id, mut random) = (record.id().to_owned(), [0; 32]);
-    asked
+    context
         .backend
         .host
         .rng("webhook secret")
@@ -52,23 +55,23 @@ async fn set<R: Record>(asked: RequestContext<'_>, mut record: R) -> Result<Answ
         members: members(&record),
         defaults,
     };
-    let (_, is_replayed) = propose(&asked, order).await?;
-    let record = read_back(asked.backend, move |tables| found::<R>(tables, &id)).await?;
-    Ok(Answer::from(record).replayed(is_replayed))
+    let (_, is_replayed) = propose(&context, order).await?;
+    let record = read_back(context.backend, move |tables| found::<R>(tables, &id)).await?;
+    Ok(TypedResponse::from(record).replayed(is_replayed))
 }
 
 async fn list<R: Record>(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: ListRequest,
-) -> Result<Answer<Page<R>>, Problem> {
+) -> Result<TypedResponse<Page<R>>, Problem> {
     let read = |tables: Reader<'_>, from: Option<AtId>, limit| {
         store::records::<R>(tables, &from.unwrap_or_default().0, limit)
     };
-    let (mut records, next) = asked
+    let (mut records, next) = context
         .list(&request, PAGE, read, |last| AtId(last.id().to_owned()))
         .await?;
     records.iter_mut().for_each(R::hide);
-    Ok(Page::answer((records, next)))
+    Ok(Page::response((records, next)))
 }
 
 /// Describes an operation that creates or updates a record.
@@ -79,7 +82,7 @@ const fn setting<T: Typed>(
 ) -> Operation {
     let reply = Reply::json::<T::Reply>("The full record.");
     Operation::change::<T>(Method::PATCH, id, WRITES, summary, reply)
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .with_body::<T>(
             "The fields to set. Omitted fields are unchanged, and an empty string clears a field.",
         )
@@ -95,16 +98,17 @@ const fn setting<T: Typed>(
 }
 
 const fn getting<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
-    Operation::read::<T>(id, READS, summary, "The record.").refusing(OF_READS)
+    Operation::read::<T>(id, READS, summary, "The record.").with_errors(OF_READS)
 }
 
 const fn listing<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
-    Operation::read::<T>(id, READS, summary, "A page of records, ordered by id.").refusing(OF_READS)
+    Operation::read::<T>(id, READS, summary, "A page of records, ordered by id.")
+        .with_errors(OF_READS)
 }
 
 const fn deleting<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
     let reply = Reply::nothing("The record was deleted.");
-    Operation::change::<T>(Method::DELETE, id, WRITES, summary, reply).refusing(OF_CHANGES)
+    Operation::change::<T>(Method::DELETE, id, WRITES, summary, reply).with_errors(OF_CHANGES)
 }
 
 fn deleted((): &()) -> String {
@@ -112,20 +116,20 @@ fn deleted((): &()) -> String {
 }
 
 async fn get<R: Record>(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: ReadRequest,
-) -> Result<Answer<R>, Problem> {
-    read(asked.backend, request.consistency, move |tables| {
+) -> Result<TypedResponse<R>, Problem> {
+    read(context.backend, request.consistency, move |tables| {
         found::<R>(tables, &request.id)
     })
     .await
-    .map(Answer::from)
+    .map(TypedResponse::from)
 }
 
 async fn get_seller<R: Record>(
     context: RequestContext<'_>,
     request: SellerRequest,
-) -> Result<Answer<R>, Problem> {
+) -> Result<TypedResponse<R>, Problem> {
     let request = ReadRequest {
         id: SELLER.to_owned(),
         consistency: request.consistency,
@@ -134,18 +138,18 @@ async fn get_seller<R: Record>(
 }
 
 async fn delete<R: Record>(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     Named { id }: Named,
-) -> Result<Answer<()>, Problem> {
+) -> Result<TypedResponse<()>, Problem> {
     let (_, is_replayed) = propose(
-        &asked,
+        &context,
         Order::Remove {
             kind: R::KIND.to_owned(),
             id,
         },
     )
     .await?;
-    Ok(Answer::from(()).replayed(is_replayed))
+    Ok(TypedResponse::from(()).replayed(is_replayed))
 }
 
 /// A request to read the seller.
@@ -159,7 +163,7 @@ pub struct SellerRequest {
 
 operations! {
     GetSellerRecord: SellerRequest => SellerRecord, at "/v1/invoices/seller", by get_seller,
-        Operation::read::<Self>("invoicesSeller", READS, "Show the seller", "The seller.").refusing(OF_READS).verb("seller", &[]);
+        Operation::read::<Self>("invoicesSeller", READS, "Show the seller", "The seller.").with_errors(OF_READS).verb("seller", &[]);
 
     SetSellerRecord: SellerRecord => SellerRecord, at "/v1/invoices/seller", by set,
         setting::<Self>("invoicesSetSeller", "set-seller", "Create or update the seller, the company that issues the invoices");

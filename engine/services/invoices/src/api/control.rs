@@ -17,21 +17,21 @@ pub struct NoMembers {}
 
 const fn control<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
     let reply = Reply::nothing("The operation succeeded.");
-    Operation::change::<T>(Method::POST, id, WRITES, summary, reply).refusing(OF_CHANGES)
+    Operation::change::<T>(Method::POST, id, WRITES, summary, reply).with_errors(OF_CHANGES)
 }
 
-async fn order(asked: RequestContext<'_>, order: Order) -> HandlerResult<()> {
-    propose(&asked, order).await.map(|_| ().into())
+async fn order(context: RequestContext<'_>, order: Order) -> HandlerResult<()> {
+    propose(&context, order).await.map(|_| ().into())
 }
 
 operations! {
-    Pause: NoMembers => (), at "/v1/invoices/billing/pause", by |asked, _| order(asked, Order::Pause),
+    Pause: NoMembers => (), at "/v1/invoices/billing/pause", by |context, _| order(context, Order::Pause),
         control::<Self>("invoicesPause", "Pause finalisation, subscriptions, reminders, emails and charges; payments are still recorded")
             .verb("pause", &[]);
 
-    Resume: NoMembers => (), at "/v1/invoices/billing/resume", by |asked, _| order(asked, Order::Resume),
+    Resume: NoMembers => (), at "/v1/invoices/billing/resume", by |context, _| order(context, Order::Resume),
         control::<Self>("invoicesResume", "Resume billing after a pause, a restore, or a clock jump").verb("resume", &[]);
 
-    RetryAll: NoMembers => (), at "/v1/invoices/tasks/retry", by |asked, _| order(asked, Order::Retry { invoice: None }),
+    RetryAll: NoMembers => (), at "/v1/invoices/tasks/retry", by |context, _| order(context, Order::Retry { invoice: None }),
         control::<Self>("invoicesRetryAll", "Retry all waiting and failed tasks now").verb("retry-all", &[]);
 }

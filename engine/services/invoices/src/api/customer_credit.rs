@@ -3,7 +3,7 @@
 use super::{InvoiceName, OF_CHANGES, OF_READS, READS, WRITES, invoices::change, propose, show};
 use crate::{apply::is_credit_automatic, command::Order, store::word, types::Invoice, upgrader};
 use holdfast_api::{
-    Answer, Consistency, HandlerResult, RequestContext, operations,
+    Consistency, HandlerResult, RequestContext, TypedResponse, operations,
     table::{Operation, Reply},
 };
 use http::Method;
@@ -54,7 +54,7 @@ operations! {
             "Pay an invoice with what its customer has overpaid on other invoices",
             Reply::json::<Invoice>("The document and its state."),
         )
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .verb("apply-credit", &[]),
         show: |invoice| show::row(&invoice.summary);
 
@@ -66,7 +66,7 @@ operations! {
             "Show whether customers' credit pays new invoices automatically",
             "The policy.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("credit-policy", &[]),
         show: show_policy;
 
@@ -79,7 +79,7 @@ operations! {
             "Set whether customers' credit pays new invoices automatically",
             Reply::json::<CreditPolicy>("The policy."),
         )
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .with_body::<Self>("The policy.")
         .verb("set-credit-policy", &[("mode", "")]),
         show: show_policy;
@@ -103,7 +103,7 @@ async fn get_policy(
     } else {
         CreditMode::Manual
     };
-    Ok(Answer::from(CreditPolicy { mode }))
+    Ok(TypedResponse::from(CreditPolicy { mode }))
 }
 
 async fn set_policy(
@@ -113,7 +113,7 @@ async fn set_policy(
     upgrader::require(context.backend).await?;
     let order = Order::AutomaticCredit(policy.mode == CreditMode::Automatic);
     let (_, is_replayed) = propose(&context, order).await?;
-    Ok(Answer::from(policy).replayed(is_replayed))
+    Ok(TypedResponse::from(policy).replayed(is_replayed))
 }
 
 fn show_policy(policy: &CreditPolicy) -> String {

@@ -16,8 +16,8 @@ use holdfast_api::{
     Problem, ProblemKind as P, Query, ReplyBody,
     call::{consistency, json_reply},
     table::{
-        Access, BodyLimit, Call, Content, Effect, Head, Kind, Operation, Parameter, Path, Place,
-        Reply, RequestBody, Run,
+        Access, BodyLimit, Call, Content, Effect, Head, Kind, Operation, Parameter,
+        ParameterLocation, Path, Reply, RequestBody, Run,
     },
 };
 use holdfast_invoice::sheet;
@@ -134,7 +134,7 @@ pub(super) const PATHS: &[Path] = &[
         template: "/v1/invoices/{invoice}/file",
         parameters: &[Parameter {
             name: "invoice",
-            place: Place::Path,
+            place: ParameterLocation::Path,
             kind: Kind::Text,
             about: "The invoice id or number.",
         }],
@@ -186,7 +186,7 @@ async fn file(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let mut response = Response::new(ReplyBody::full(
         printable
             .write(export)
-            .map_err(|why| Problem::new(P::WrongStatus, why))?,
+            .map_err(|reason| Problem::new(P::WrongStatus, reason))?,
     ));
     let disposition = format!("inline; filename=\"{}\"", printable.file_name(format));
     let headers = response.headers_mut();

@@ -7,7 +7,8 @@ use crate::{
     types::{CreditRequest, Draft, Invoice, PayRequest, check_mail, check_own_id},
 };
 use holdfast_api::{
-    Answer, Carrying, Consistency, HandlerResult, Problem, RequestContext, Typed, operations,
+    Consistency, HandlerFuture, HandlerResult, Problem, RequestContext, Typed, TypedResponse,
+    operations,
     table::{Operation, Reply},
 };
 use holdfast_tables::Reader;
@@ -18,21 +19,21 @@ use serde::{Deserialize, Serialize};
 /// The maximum number of recipients per email.
 const MAX_ADDRESSES: usize = 20;
 
-fn whole(tables: Reader<'_>, Placed { place, summary }: Placed) -> Applied<Invoice> {
+fn load_invoice(tables: Reader<'_>, Placed { row_id, summary }: Placed) -> Applied<Invoice> {
     Ok(Invoice {
         summary,
-        document: store::document(tables, place)?,
-        draft: store::draft(tables, place)?,
+        document: store::document(tables, row_id)?,
+        draft: store::draft(tables, row_id)?,
     })
 }
 
 /// Proposes a command, and responds with the invoice that it created or changed.
 pub(super) async fn change(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     order: Order,
-) -> Result<Answer<Invoice>, Problem> {
-    let (outcome, is_replayed) = propose(asked, order).await?;
-    respond(asked, outcome, is_replayed).await
+) -> Result<TypedResponse<Invoice>, Problem> {
+    let (outcome, is_replayed) = propose(context, order).await?;
+    respond(context, outcome, is_replayed).await
 }
 
 /// Responds with the invoice that a command created or changed.
@@ -40,22 +41,24 @@ pub(super) async fn respond(
     context: &RequestContext<'_>,
     outcome: Outcome,
     is_replayed: bool,
-) -> Result<Answer<Invoice>, Problem> {
+) -> Result<TypedResponse<Invoice>, Problem> {
     let invoice = read_back(context.backend, move |tables| {
-        whole(
+        load_invoice(
             tables,
             store::at(tables, outcome.place)?
                 .ok_or_else(|| not_found("the draft has since been deleted"))?,
         )
     });
-    Ok(Answer::from(invoice.await?).replayed(is_replayed))
+    Ok(TypedResponse::from(invoice.await?).replayed(is_replayed))
 }
 
 /// Builds a handler from a function that validates a request and returns its command.
 fn proposing<'a, Q: Send + 'a>(
     order: fn(&RequestContext<'_>, Q) -> Result<Order, Problem>,
-) -> impl FnOnce(RequestContext<'a>, Q) -> Carrying<'a, Invoice> {
-    move |asked, request| Box::pin(async move { change(&asked, order(&asked, request)?).await })
+) -> impl FnOnce(RequestContext<'a>, Q) -> HandlerFuture<'a, Invoice> {
+    move |context, request| {
+        Box::pin(async move { change(&context, order(&context, request)?).await })
+    }
 }
 
 /// Describes a write operation whose response is an invoice.
@@ -65,7 +68,7 @@ pub(super) const fn changing<T: Typed>(
     summary: &'static str,
 ) -> Operation {
     let reply = Reply::json::<T::Reply>("The document and its state.");
-    Operation::change::<T>(method, id, WRITES, summary, reply).refusing(OF_CHANGES)
+    Operation::change::<T>(method, id, WRITES, summary, reply).with_errors(OF_CHANGES)
 }
 
 fn row(invoice: &Invoice) -> String {
@@ -129,9 +132,9 @@ pub struct ReasonRequest {
     pub reason: Option<String>,
 }
 
-fn checked(asked: &RequestContext<'_>, mut draft: Draft) -> Result<Draft, Problem> {
-    draft.tidy().map_err(Problem::bad_request)?;
-    require(asked, &[(draft.send, Need::Mail)]).map(|()| draft)
+fn checked(context: &RequestContext<'_>, mut draft: Draft) -> Result<Draft, Problem> {
+    draft.normalize().map_err(Problem::bad_request)?;
+    require(context, &[(draft.send, Need::Mail)]).map(|()| draft)
 }
 
 pub(super) fn payment(request: PayRequest) -> Result<PayRequest, Problem> {
@@ -145,7 +148,7 @@ pub(super) fn payment(request: PayRequest) -> Result<PayRequest, Problem> {
 }
 
 fn sending(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     SendRequest {
         invoice,
         to,
@@ -154,7 +157,7 @@ fn sending(
 ) -> Result<Order, Problem> {
     let to = to
         .iter()
-        .flat_map(|given| given.split([',', ';']))
+        .flat_map(|list| list.split([',', ';']))
         .map(|address| check_mail("to", address));
     let to: Vec<String> = to.collect::<Result<_, _>>().map_err(Problem::bad_request)?;
     match to.len() {
@@ -163,7 +166,7 @@ fn sending(
             "`by_hand` sends no email, so it cannot be combined with `to`",
         )),
         ..=MAX_ADDRESSES => {
-            require(asked, &[(true, Need::Mail)]).map(|()| Order::Send { invoice, to })
+            require(context, &[(true, Need::Mail)]).map(|()| Order::Send { invoice, to })
         }
         _ => Err(Problem::bad_request(format!(
             "`to` must have at most {MAX_ADDRESSES} addresses"
@@ -178,12 +181,12 @@ async fn credit(context: RequestContext<'_>, request: CreditRequest) -> HandlerR
 }
 
 operations! {
-    Create: Draft => Invoice, at "/v1/invoices", by proposing(|asked, draft| checked(asked, draft).map(Order::Create)),
+    Create: Draft => Invoice, at "/v1/invoices", by proposing(|context, draft| checked(context, draft).map(Order::Create)),
         changing::<Self>(Method::POST, "invoicesCreate", "Create a draft or a finalised invoice")
             .with_body::<Self>("The invoice."), show: row;
 
     Replace: ReplaceRequest => Invoice, at "/v1/invoices/{invoice}",
-        by proposing(|asked, ReplaceRequest { invoice, draft }| checked(asked, draft).map(|draft| Order::Replace { invoice, draft })),
+        by proposing(|context, ReplaceRequest { invoice, draft }| checked(context, draft).map(|draft| Order::Replace { invoice, draft })),
         changing::<Self>(Method::PUT, "invoicesReplace", "Replace a draft").with_body::<Self>("The new draft."), show: row;
 
     Finalize: InvoiceName => Invoice, at "/v1/invoices/{invoice}/finalize",
@@ -196,7 +199,7 @@ operations! {
             .with_body::<Self>("The recipient addresses.").verb("send", &[]), show: row;
 
     Remind: InvoiceName => Invoice, at "/v1/invoices/{invoice}/remind",
-        by proposing(|asked, InvoiceName { invoice }| require(asked, &[(true, Need::Mail)]).map(|()| Order::Remind { invoice })),
+        by proposing(|context, InvoiceName { invoice }| require(context, &[(true, Need::Mail)]).map(|()| Order::Remind { invoice })),
         changing::<Self>(Method::POST, "invoicesRemind", "Email a reminder for an overdue invoice now").verb("remind", &[]), show: row;
 
     Pay: PayRequest => Invoice, at "/v1/invoices/{invoice}/payments", by proposing(|_, request| payment(request).map(Order::Pay)),
@@ -208,7 +211,7 @@ operations! {
             .with_body::<Self>("The refund.").verb("refund", &[]), show: row;
 
     Collect: InvoiceName => Invoice, at "/v1/invoices/{invoice}/collect",
-        by proposing(|asked, InvoiceName { invoice }| require(asked, &[(true, Need::Provider)]).map(|()| Order::Collect { invoice })),
+        by proposing(|context, InvoiceName { invoice }| require(context, &[(true, Need::Provider)]).map(|()| Order::Collect { invoice })),
         changing::<Self>(Method::POST, "invoicesCollect",
             "Charge the outstanding amount through the payment provider; `prove` and webhooks report the result")
             .verb("collect", &[]), show: row;
@@ -245,7 +248,7 @@ operations! {
             "Show an invoice or a credit note",
             "The document and its state.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("show", &[]),
         show: show_get_invoice;
 
@@ -258,16 +261,20 @@ operations! {
             "Delete a draft",
             Reply::nothing("The draft was deleted."),
         )
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .verb("delete", &[]),
         show: |()| "deleted\n".to_owned();
 }
 
-async fn get_invoice(asked: RequestContext<'_>, request: InvoiceRequest) -> HandlerResult<Invoice> {
-    let found = move |tables: Reader<'_>| whole(tables, store::find(tables, &request.invoice)?);
-    read(asked.backend, request.consistency, found)
+async fn get_invoice(
+    context: RequestContext<'_>,
+    request: InvoiceRequest,
+) -> HandlerResult<Invoice> {
+    let found =
+        move |tables: Reader<'_>| load_invoice(tables, store::find(tables, &request.invoice)?);
+    read(context.backend, request.consistency, found)
         .await
-        .map(Answer::from)
+        .map(TypedResponse::from)
 }
 
 fn show_get_invoice(reply: &Invoice) -> String {
@@ -279,9 +286,9 @@ fn show_get_invoice(reply: &Invoice) -> String {
 }
 
 async fn delete(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     InvoiceName { invoice }: InvoiceName,
 ) -> HandlerResult<()> {
-    let (_, is_replayed) = propose(&asked, Order::Delete { invoice }).await?;
-    Ok(Answer::from(()).replayed(is_replayed))
+    let (_, is_replayed) = propose(&context, Order::Delete { invoice }).await?;
+    Ok(TypedResponse::from(()).replayed(is_replayed))
 }

@@ -47,7 +47,7 @@ operations! {
             "List and search invoices and credit notes",
             "A page of invoices and credit notes, newest first.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("list", &[]),
         header: "NUMBER  STATUS  ISSUED  TOTAL  CUSTOMER",
         show: |page| page.items.iter().map(show::row).collect();
@@ -60,7 +60,7 @@ operations! {
             "List the events of all invoices",
             "A page of events, oldest first.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("events", &[]),
         header: "SEQUENCE\tTIME\tTYPE\tINVOICE\tDETAIL",
         show: show_events;
@@ -73,13 +73,13 @@ operations! {
             "List pending and failed ledger entries, emails, charges and webhook calls",
             "A page.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("tasks", &[]),
         header: "INVOICE  STATE  SINCE  TASK",
         show: show_tasks;
 }
 
-async fn list(asked: RequestContext<'_>, request: ListInvoices) -> HandlerResult<Page<Summary>> {
+async fn list(context: RequestContext<'_>, request: ListInvoices) -> HandlerResult<Page<Summary>> {
     let page = request.page::<AtRow>(PAGE)?;
     let ListInvoices {
         status,
@@ -105,10 +105,10 @@ async fn list(asked: RequestContext<'_>, request: ListInvoices) -> HandlerResult
     let read = move |tables: Reader<'_>| {
         query::invoices(tables, &filter, page.from.map(|from| from.0), page.limit)
     };
-    let (items, next) = asked.backend.read_tables(consistency, read).await?;
-    Ok(Page::answer((
+    let (items, next) = context.backend.read_tables(consistency, read).await?;
+    Ok(Page::response((
         items,
-        next.map(|place| AtRow(place).to_cursor()),
+        next.map(|row_id| AtRow(row_id).to_cursor()),
     )))
 }
 
@@ -133,7 +133,7 @@ pub struct ListedEvent {
 }
 
 async fn events(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: EventsRequest,
 ) -> HandlerResult<Page<ListedEvent>> {
     let read = move |tables: Reader<'_>, from: Option<AtRow>, limit| {
@@ -146,10 +146,10 @@ async fn events(
             })
         })
     };
-    asked
+    context
         .list(&request.list(), PAGE, read, |last| AtRow(last.sequence))
         .await
-        .map(Page::answer)
+        .map(Page::response)
 }
 
 fn show_events(page: &Page<ListedEvent>) -> String {
@@ -186,32 +186,42 @@ impl Position for AtTask {
     const LIST: u8 = 24;
 }
 
-async fn tasks(asked: RequestContext<'_>, request: TasksRequest) -> HandlerResult<Page<OpenTask>> {
-    let wanted = request.state.as_ref().map(word);
+async fn tasks(
+    context: RequestContext<'_>,
+    request: TasksRequest,
+) -> HandlerResult<Page<OpenTask>> {
+    let state_filter = request.state.as_ref().map(word);
     let read = move |tables: Reader<'_>, from: Option<AtTask>, limit| {
         let sql = "SELECT id, place, lane, body FROM invoices_tasks INDEXED BY invoices_tasks_left
                    WHERE state <> 'done' AND (state, id) > (?1, ?2) AND state <= ?3 ORDER BY state, id LIMIT ?4";
-        let AtTask(state, row) = from.unwrap_or(AtTask(wanted.clone().unwrap_or_default(), 0));
+        let AtTask(state, row) =
+            from.unwrap_or(AtTask(state_filter.clone().unwrap_or_default(), 0));
         let rows = tables.all(
             sql,
-            params![state, row, wanted.as_deref().unwrap_or("z"), limit as i64],
+            params![
+                state,
+                row,
+                state_filter.as_deref().unwrap_or("z"),
+                limit as i64
+            ],
             store::task_row,
         )?;
-        let named = |it: store::TaskRow| {
-            let invoice = store::at(tables, it.place)?.map(|found| found.summary.name().to_owned());
+        let named = |task_row: store::TaskRow| {
+            let invoice = store::at(tables, task_row.invoice_row_id)?
+                .map(|found| found.summary.name().to_owned());
             Ok((
-                it.row,
+                task_row.row,
                 OpenTask {
                     invoice: invoice.unwrap_or_default(),
-                    task: it.task,
+                    task: task_row.task,
                 },
             ))
         };
         rows.into_iter().map(named).collect()
     };
     let position = |(row, last): &(i64, OpenTask)| AtTask(word(&last.task.state), *row);
-    let (found, next) = asked.list(&request.list(), PAGE, read, position).await?;
-    Ok(Page::answer((
+    let (found, next) = context.list(&request.list(), PAGE, read, position).await?;
+    Ok(Page::response((
         found.into_iter().map(|(_, task)| task).collect(),
         next,
     )))
@@ -220,6 +230,6 @@ async fn tasks(asked: RequestContext<'_>, request: TasksRequest) -> HandlerResul
 fn show_tasks(page: &Page<OpenTask>) -> String {
     page.items
         .iter()
-        .map(|one| format!("{}  {}\n", one.invoice, show::task(&one.task)))
+        .map(|open| format!("{}  {}\n", open.invoice, show::task(&open.task)))
         .collect()
 }

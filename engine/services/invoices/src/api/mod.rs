@@ -63,7 +63,7 @@ use crate::{
 };
 use holdfast_api::{
     Backend, Consistency, Parts, Problem, ProblemKind as P, RequestContext, Scope,
-    backend::{COMMAND, Carried, READ},
+    backend::{COMMAND, CommandResult, READ},
     page::Position,
     table::{Path, Service, joined},
     typed_paths,
@@ -211,15 +211,15 @@ fn command(backend: &Backend, order: Order) -> Command {
 }
 
 /// Returns the outcome of a command, and whether an earlier request already applied it.
-fn outcome(carried: Carried<Invoices>) -> Result<(Outcome, bool), Problem> {
-    let outcome = carried.outcome?;
-    Ok((outcome, carried.replayed || outcome.done == 0))
+fn outcome(proposed: CommandResult<Invoices>) -> Result<(Outcome, bool), Problem> {
+    let outcome = proposed.outcome?;
+    Ok((outcome, proposed.replayed || outcome.done == 0))
 }
 
-async fn propose(asked: &RequestContext<'_>, order: Order) -> Result<(Outcome, bool), Problem> {
+async fn propose(context: &RequestContext<'_>, order: Order) -> Result<(Outcome, bool), Problem> {
     outcome(
-        asked
-            .propose::<Invoices>(&command(asked.backend, order))
+        context
+            .propose::<Invoices>(&command(context.backend, order))
             .await?,
     )
 }
@@ -238,19 +238,19 @@ async fn read<T: Send + 'static>(
 /// assume the command failed.
 async fn read_back<T: Send + 'static>(
     backend: &Backend,
-    look: impl FnOnce(Reader<'_>) -> Applied<T> + Send + 'static,
+    read: impl FnOnce(Reader<'_>) -> Applied<T> + Send + 'static,
 ) -> Result<T, Problem> {
     let found = backend
-        .read_tables(Consistency::Stale, |tables| separated(look(tables)))
+        .read_tables(Consistency::Stale, |tables| separated(read(tables)))
         .await;
     Ok(found.map_err(|problem| Problem::new(P::OutcomeUnknown, problem.detail))??)
 }
 
 /// Rejects a request that needs a setting missing from this node's configuration.
-fn require(asked: &RequestContext<'_>, needs: &[(bool, Need)]) -> Result<(), Problem> {
-    let section = &outside(asked.parts).section;
-    let mut wanted = needs.iter().filter(|(is_wanted, _)| *is_wanted);
-    let lack = wanted.find_map(|(_, need)| match need {
+fn require(context: &RequestContext<'_>, needs: &[(bool, Need)]) -> Result<(), Problem> {
+    let section = &outside(context.parts).section;
+    let mut required = needs.iter().filter(|(is_required, _)| *is_required);
+    let lack = required.find_map(|(_, need)| match need {
         Need::Mail if section.smtp.is_none() => {
             Some("no mail server is configured: set invoices.smtp in the node's configuration, or use `by_hand` to mark an \
              invoice as sent without an email")

@@ -122,6 +122,6 @@ pub(super) async fn credit(
     match context.backend.tables.require(Settlements::SINCE).await {
         Ok(()) => settle(context, Settlement::Credit(request)).await,
         Err(CallError::NotUpgraded) => change(context, Order::Credit(request)).await,
-        Err(error) => Err(context.backend.not_carried_out(error)),
+        Err(error) => Err(context.backend.not_applied(error)),
     }
 }

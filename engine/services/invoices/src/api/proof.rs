@@ -8,7 +8,7 @@ use crate::{
     store,
     types::{Entry, Event, Payment, Summary, Task, TaskState, Work},
 };
-use holdfast_api::{Answer, HandlerResult, RequestContext, operations, table::Operation};
+use holdfast_api::{HandlerResult, RequestContext, TypedResponse, operations, table::Operation};
 use holdfast_ledger_state::Periods;
 use holdfast_tables::Reader;
 use schemars::JsonSchema;
@@ -69,8 +69,12 @@ impl Proof {
         let notes = store::credit_notes(tables, &invoice.summary.id)?;
         let periods = Periods::read(tables)?;
         let (mut entries, mut tasks, mut under_way) = (Vec::new(), Vec::new(), 0);
-        for place in [&invoice].into_iter().chain(&notes).map(|one| one.place) {
-            for store::TaskRow { task, .. } in store::tasks(tables, place)? {
+        for row_id in [&invoice]
+            .into_iter()
+            .chain(&notes)
+            .map(|entry| entry.row_id)
+        {
+            for store::TaskRow { task, .. } in store::tasks(tables, row_id)? {
                 under_way += u32::from(!task.state.has_ended());
                 match task {
                     Task {
@@ -104,10 +108,10 @@ impl Proof {
         Ok(Proof {
             events: tables.all(
                 "SELECT body FROM invoices_events WHERE place = ?1 ORDER BY id",
-                [invoice.place],
+                [invoice.row_id],
                 store::body,
             )?,
-            payments: store::payments(tables, invoice.place)?,
+            payments: store::payments(tables, invoice.row_id)?,
             invoice: invoice.summary,
             credit_notes: notes.into_iter().map(|note| note.summary).collect(),
             entries,
@@ -131,13 +135,13 @@ impl Proof {
                 .unwrap_or_default();
             let is_expected = proven.state == TaskState::Done || !proven.booked.is_empty();
             if is_expected && proven.booked != proven.entry.postings {
-                let what = if proven.booked.is_empty() {
+                let mismatch = if proven.booked.is_empty() {
                     "lacks"
                 } else {
                     "has different postings for"
                 };
                 self.faults.push(format!(
-                    "the ledger {what} {}, or the transaction was reversed",
+                    "the ledger {mismatch} {}, or the transaction was reversed",
                     proven.id
                 ));
             }
@@ -147,29 +151,29 @@ impl Proof {
 
     /// Reconciles the invoice with its payments and ledger entries.
     fn add_up(&mut self) {
-        let it = &self.invoice;
-        let mut compare = |what: &str, sum: i64, stated: i64| {
+        let summary = &self.invoice;
+        let mut compare = |label: &str, sum: i64, stated: i64| {
             if sum != stated {
                 self.faults.push(format!(
-                    "{what} add up to {}, not {}",
-                    it.currency.show(sum),
-                    it.currency.show(stated)
+                    "{label} add up to {}, not {}",
+                    summary.currency.show(sum),
+                    summary.currency.show(stated)
                 ));
             }
         };
         compare(
             "the payments and refunds",
-            self.payments.iter().map(|one| one.amount).sum(),
-            it.paid - it.refunded,
+            self.payments.iter().map(|item| item.amount).sum(),
+            summary.paid - summary.refunded,
         );
-        for one in Account::ALL {
-            let name = account(one, it.currency);
+        for item in Account::ALL {
+            let name = account(item, summary.currency);
             let sum = self
                 .entries
                 .iter()
                 .filter_map(|proven| proven.entry.postings.get(&name))
                 .sum();
-            compare(&format!("the postings to {name}"), sum, one.share(it));
+            compare(&format!("the postings to {name}"), sum, item.share(summary));
         }
         self.books_agree = self.faults.is_empty()
             && self
@@ -188,20 +192,24 @@ operations! {
             "Show an invoice's audit trail and pending tasks, and reconcile it with the ledger",
             "The audit trail.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("prove", &[]),
         show: show::proof,
         fault: |proof| (!proof.faults.is_empty()).then(|| proof.faults.join("; "));
 }
 
-async fn prove(asked: RequestContext<'_>, request: InvoiceRequest) -> HandlerResult<Proof> {
+async fn prove(context: RequestContext<'_>, request: InvoiceRequest) -> HandlerResult<Proof> {
     // Read the tables first, so that the ledger contains at least every entry they mark as done.
-    let mut proof = read(asked.backend, request.consistency, move |tables| {
+    let mut proof = read(context.backend, request.consistency, move |tables| {
         Proof::read(tables, &request.invoice)
     })
     .await?;
-    let books = outside(asked.parts).books.as_deref();
-    proof.unread = proof.look_into(books).await.err().map(|NotBooked(why)| why);
+    let books = outside(context.parts).books.as_deref();
+    proof.unread = proof
+        .look_into(books)
+        .await
+        .err()
+        .map(|NotBooked(reason)| reason);
     proof.add_up();
-    Ok(Answer::from(proof))
+    Ok(TypedResponse::from(proof))
 }

@@ -7,12 +7,12 @@ use super::{
 };
 use crate::{
     apply::{Account, account},
-    course::Bearing,
+    interlock::Bearing,
     store,
     types::Summary,
 };
 use holdfast_api::{
-    Answer, Backend, Consistency, HandlerResult, Problem, RequestContext, operations,
+    Backend, Consistency, HandlerResult, Problem, RequestContext, TypedResponse, operations,
     table::Operation,
 };
 use holdfast_bank::Position;
@@ -102,7 +102,7 @@ operations! {
             "Show open amounts by customer, currency and age, as of a date",
             "The report.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("receivables", &[]),
         show: show_report;
 }
@@ -206,12 +206,12 @@ async fn balances(
     wait_until_decided(backend, request.consistency, ..=as_of).await?;
 
     let mut balances = BTreeMap::<i64, Balance>::new();
-    let visit = |(place, open, credit): (i64, i64, i64)| {
-        let balance = balances.entry(place).or_default();
+    let visit = |(row_id, open, credit): (i64, i64, i64)| {
+        let balance = balances.entry(row_id).or_default();
         balance.open += open;
         balance.credit += credit;
         if *balance == Balance::default() {
-            balances.remove(&place);
+            balances.remove(&row_id);
         }
     };
     scan(backend, request.consistency, Source::Tasks, read, visit).await?;
@@ -233,10 +233,10 @@ async fn receivables(
     let mut customers = BTreeMap::<String, ByCurrency>::new();
     let mut is_truncated = false;
     for batch in balances(backend, &request, as_of).await?.chunks(BATCH) {
-        let places = Vec::from_iter(batch.iter().map(|(place, _)| *place));
+        let row_ids = Vec::from_iter(batch.iter().map(|(row_id, _)| *row_id));
         let read = move |tables: Reader<'_>| {
-            let invoice = |place| store::at(tables, place)?.ok_or(SqlError::QueryReturnedNoRows);
-            places
+            let invoice = |row_id| store::at(tables, row_id)?.ok_or(SqlError::QueryReturnedNoRows);
+            row_ids
                 .into_iter()
                 .map(invoice)
                 .collect::<Result<Vec<_>, _>>()
@@ -267,7 +267,7 @@ async fn receivables(
         sums.into_values()
             .map(move |sums| aged(Some(&customer), sums))
     });
-    Ok(Answer::from(ReceivablesReport {
+    Ok(TypedResponse::from(ReceivablesReport {
         as_of,
         customers: customers.collect(),
         totals: totals.into_values().map(|sums| aged(None, sums)).collect(),
@@ -341,7 +341,8 @@ pub async fn positions(backend: &Backend, has_stripe_key: bool) -> Result<Vec<Po
     };
     wait_until_booked(backend).await?;
     scan(backend, Consistency::Stale, Source::Invoices, read, visit).await?;
-    let at_stripe = stripe.map(|stripe| stripe.positions(positions.values().map(|it| it.currency)));
+    let at_stripe =
+        stripe.map(|stripe| stripe.positions(positions.values().map(|position| position.currency)));
     Ok(positions
         .into_values()
         .chain(at_stripe.unwrap_or_default())

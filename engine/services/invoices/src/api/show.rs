@@ -8,54 +8,59 @@ use crate::{
 use holdfast_api::show::lines;
 
 /// Formats an invoice as one line, starting with its number, or its id if it is a draft.
-pub(super) fn row(it: &Summary) -> String {
-    let rest = match (it.open, it.overpaid) {
+pub(super) fn row(summary: &Summary) -> String {
+    let rest = match (summary.open, summary.overpaid) {
         (0, 0) => String::new(),
-        (0, overpaid) => format!("  {} overpaid", it.currency.major(overpaid)),
-        (open, _) => format!("  {} open", it.currency.major(open)),
+        (0, overpaid) => format!("  {} overpaid", summary.currency.major(overpaid)),
+        (open, _) => format!("  {} open", summary.currency.major(open)),
     };
     let (status, total, customer) = (
-        word(&it.status),
-        it.currency.show(it.total),
-        it.customer_name.replace(char::is_control, " "),
+        word(&summary.status),
+        summary.currency.show(summary.total),
+        summary.customer_name.replace(char::is_control, " "),
     );
     format!(
         "{}  {status:13}  {}  {total:>14}  {customer}{rest}\n",
-        it.name(),
-        it.issue_date
+        summary.name(),
+        summary.issue_date
     )
 }
 
 /// Formats the state of an invoice.
-pub(super) fn state(it: &Summary) -> String {
-    let mut told = vec![("id", it.id.clone()), ("status", word(&it.status))];
-    let amounts = [
-        ("payable", it.payable),
-        ("paid", it.paid),
-        ("refunded", it.refunded),
-        ("credited", it.credited),
-        ("written off", it.written_off),
-        ("open", it.open),
-        ("overpaid", it.overpaid),
+pub(super) fn state(summary: &Summary) -> String {
+    let mut fields = vec![
+        ("id", summary.id.clone()),
+        ("status", word(&summary.status)),
     ];
-    told.extend(
+    let amounts = [
+        ("payable", summary.payable),
+        ("paid", summary.paid),
+        ("refunded", summary.refunded),
+        ("credited", summary.credited),
+        ("written off", summary.written_off),
+        ("open", summary.open),
+        ("overpaid", summary.overpaid),
+    ];
+    fields.extend(
         amounts
             .into_iter()
             .filter(|(_, amount)| *amount != 0)
-            .map(|(name, amount)| (name, it.currency.show(amount))),
+            .map(|(name, amount)| (name, summary.currency.show(amount))),
     );
-    told.extend(
-        it.sent_on
-            .map(|day| ("sent", format!("{day} {}", it.sent_to.join(", ")))),
+    fields.extend(
+        summary
+            .sent_on
+            .map(|day| ("sent", format!("{day} {}", summary.sent_to.join(", ")))),
     );
-    told.extend(
-        it.reminded_on
-            .map(|day| ("reminders", format!("{}, last on {day}", it.reminders))),
+    fields.extend(
+        summary
+            .reminded_on
+            .map(|day| ("reminders", format!("{}, last on {day}", summary.reminders))),
     );
-    lines(&told)
+    lines(&fields)
 }
 
-fn because(reason: &Option<String>) -> String {
+fn reason_suffix(reason: &Option<String>) -> String {
     reason
         .as_ref()
         .map(|reason| format!(": {reason}"))
@@ -68,7 +73,7 @@ pub(super) fn task(task: &Task) -> String {
         word(&task.state),
         &holdfast_api::time::format(task.since)[..19],
         task.work.name(),
-        because(&task.reason)
+        reason_suffix(&task.reason)
     )
 }
 
@@ -79,17 +84,17 @@ pub(super) fn proof(proof: &Proof) -> String {
             "{}  {}{}",
             event.timestamp,
             word(&event.kind),
-            because(&event.detail)
+            reason_suffix(&event.detail)
         )
     });
-    let payments = proof.payments.iter().map(|one| {
+    let payments = proof.payments.iter().map(|payment| {
         format!(
             "{}  {}  {}  {}{}",
-            one.date,
-            currency.show(one.amount),
-            word(&one.method),
-            one.id,
-            because(&one.note).replace(char::is_control, " ")
+            payment.date,
+            currency.show(payment.amount),
+            word(&payment.method),
+            payment.id,
+            reason_suffix(&payment.note).replace(char::is_control, " ")
         )
     });
     let entries = proof.entries.iter().flat_map(|proven| {
@@ -103,7 +108,7 @@ pub(super) fn proof(proof: &Proof) -> String {
             proven.entry.date,
             proven.id,
             proven.entry.description,
-            because(&proven.reason)
+            reason_suffix(&proven.reason)
         );
         let postings = proven.entry.postings.iter();
         [head].into_iter().chain(postings.map(|(account, amount)| {
@@ -134,7 +139,7 @@ pub(super) fn proof(proof: &Proof) -> String {
     let verdict = match &proof.unread {
         _ if proof.books_agree => "Reconciled with the ledger".to_owned(),
         _ if !proof.faults.is_empty() => "Does not match the ledger".to_owned(),
-        Some(why) => format!("Not compared with the ledger: {why}"),
+        Some(reason) => format!("Not compared with the ledger: {reason}"),
         None => "Some ledger entries are still pending".to_owned(),
     };
     format!(
@@ -144,21 +149,26 @@ pub(super) fn proof(proof: &Proof) -> String {
     )
 }
 
-pub(super) fn subscription(it: &Subscription) -> String {
-    let (terms, last) = (&it.terms, it.last_invoice.as_deref().unwrap_or("-"));
-    let next = match it.status {
-        SubscriptionStatus::Active => format!("  next on {}", it.next_period().start),
-        SubscriptionStatus::Ending => format!("  until {}", it.next_period().start.plus(-1)),
+pub(super) fn subscription(subscription: &Subscription) -> String {
+    let (terms, last) = (
+        &subscription.terms,
+        subscription.last_invoice.as_deref().unwrap_or("-"),
+    );
+    let next = match subscription.status {
+        SubscriptionStatus::Active => format!("  next on {}", subscription.next_period().start),
+        SubscriptionStatus::Ending => {
+            format!("  until {}", subscription.next_period().start.plus(-1))
+        }
         SubscriptionStatus::Ended => String::new(),
     };
-    let (status, interval) = (word(&it.status), word(&terms.interval));
+    let (status, interval) = (word(&subscription.status), word(&terms.interval));
     let head = format!(
         "{}  {status}  {}  every {interval}  last invoice {last}{next}{}\n",
         terms.id,
         terms.customer,
-        because(&it.fault)
+        reason_suffix(&subscription.fault)
     );
-    let pending = it
+    let pending = subscription
         .pending
         .iter()
         .map(|line| format!("  on the next invoice: {}  {}\n", line.name, line.price));
@@ -167,7 +177,9 @@ pub(super) fn subscription(it: &Subscription) -> String {
 
 pub(super) fn bank_line(line: &BankLine) -> String {
     let (currency, payer) = (
-        line.currency.map(|one| one.to_string()).unwrap_or_default(),
+        line.currency
+            .map(|currency| currency.to_string())
+            .unwrap_or_default(),
         line.payer.as_deref().unwrap_or("-"),
     );
     let head = format!(

@@ -58,16 +58,16 @@ async fn stripe_event(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem
         .get("stripe-signature")
         .and_then(|header| header.to_str().ok());
     let now = call.backend.host.unix_time().as_nanos() / 1_000_000_000;
-    if let Err(why) = check_signature(&secret.0, header.unwrap_or_default(), &body, now) {
+    if let Err(reason) = check_signature(&secret.0, header.unwrap_or_default(), &body, now) {
         // Unauthenticated clients can trigger this, so log at most one line per minute.
         if outside(call.parts)
             .warned_in
             .swap(now / 60, Ordering::Relaxed)
             != now / 60
         {
-            tracing::warn!(why, "rejected a Stripe event");
+            tracing::warn!(why = reason, "rejected a Stripe event");
         }
-        return Err(Problem::bad_request(format!("event rejected: {why}")));
+        return Err(Problem::bad_request(format!("event rejected: {reason}")));
     }
     let event: Value =
         serde_json::from_slice(&body).map_err(|error| Problem::bad_request(error.to_string()))?;
@@ -98,15 +98,15 @@ async fn apply_event(backend: &Backend, operation: &str, event: &Value) -> Resul
     match backend.tables.require(StripeAccount::SINCE).await {
         Ok(()) => {}
         Err(CallError::NotUpgraded) => return apply_undated(backend, operation, event).await,
-        Err(error) => return Err(backend.not_carried_out(error)),
+        Err(error) => return Err(backend.not_applied(error)),
     }
 
     // A payment that its invoice has rejected is recorded too, so that it raises the alarm.
     let mut result = Ok(());
     for action in actions {
         let command = stripe_account::command(backend, action);
-        let carried = backend.propose_to::<StripeAccount>(caller(operation), &command);
-        result = result.and(carried.await?.outcome.map(drop));
+        let proposal = backend.propose_to::<StripeAccount>(caller(operation), &command);
+        result = result.and(proposal.await?.outcome.map(drop));
     }
     Ok(result?)
 }
@@ -135,7 +135,7 @@ async fn apply_undated(backend: &Backend, operation: &str, event: &Value) -> Res
     };
 
     let enabled = upgrader::enable_if_supported(&backend.tables).await;
-    enabled.map_err(|error| backend.not_carried_out(error))?;
+    enabled.map_err(|error| backend.not_applied(error))?;
     let mut paid = Ok(());
     if let Some(order) = events::payment(event, &notice) {
         paid = outcome(propose(order).await?).map(drop);

@@ -11,7 +11,8 @@ use crate::{
     },
 };
 use holdfast_api::{
-    Answer, Backend, Consistency, HandlerResult, Problem, RequestContext, list_request, operations,
+    Backend, Consistency, HandlerResult, Problem, RequestContext, TypedResponse, list_request,
+    operations,
     table::{Operation, Reply},
 };
 use holdfast_bank::Position;
@@ -115,7 +116,7 @@ operations! {
             "Read Stripe's events, balance transactions and payouts now, and book what is missing",
             Reply::json::<StripeStatus>("The result so far."),
         )
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .with_body::<Self>("The start date.")
         .verb("stripe-read", &[]),
         show: show_status,
@@ -130,7 +131,7 @@ operations! {
             "List Stripe's balance transactions, including payouts, and whether each is booked",
             "A page of transactions, in the order in which they were read.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("stripe-transactions", &[]),
         header: "ID  DATE  TYPE  AMOUNT  DETAILS",
         show: |page| page.items.iter().map(show_transaction).collect();
@@ -143,7 +144,7 @@ operations! {
             "Show whether an invoice asks for a transfer or is charged",
             "The collection method.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("collection", &[]),
         show: |reply| store::word(&reply.method) + "\n";
 
@@ -156,7 +157,7 @@ operations! {
             "Set whether an invoice asks for a transfer or will be charged; this charges nothing",
             Reply::json::<CollectionMethod>("The collection method."),
         )
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .with_body::<Self>("The method.")
         .verb("set-collection", &[]),
         show: |reply| store::word(&reply.method) + "\n";
@@ -258,7 +259,7 @@ async fn read_stripe(
             error: progress.error,
         })
     };
-    Ok(Answer::from(
+    Ok(TypedResponse::from(
         backend.read_tables(Consistency::Stale, status).await?,
     ))
 }
@@ -326,7 +327,7 @@ async fn list(
     let position = |(sequence, _): &(i64, StripeTransaction)| AtRow(*sequence);
     let (rows, next) = context.list(&request.list(), PAGE, read, position).await?;
     let transactions = rows.into_iter().map(|(_, row)| row).collect();
-    Ok(Page::answer((transactions, next)))
+    Ok(Page::response((transactions, next)))
 }
 
 fn show_transaction(row: &StripeTransaction) -> String {
@@ -351,7 +352,7 @@ async fn get_collection(
         let method = account::collection(tables, &store::find(tables, &invoice)?)?;
         Ok(CollectionMethod { invoice, method })
     });
-    found.await.map(Answer::from)
+    found.await.map(TypedResponse::from)
 }
 
 async fn set_collection(
@@ -360,7 +361,7 @@ async fn set_collection(
 ) -> HandlerResult<CollectionMethod> {
     let CollectionMethod { invoice, method } = request.clone();
     let command = command(context.backend, Action::SetCollection { invoice, method });
-    let carried = context.propose::<StripeAccount>(&command).await?;
-    carried.outcome?;
-    Ok(Answer::from(request).replayed(carried.replayed))
+    let proposed = context.propose::<StripeAccount>(&command).await?;
+    proposed.outcome?;
+    Ok(TypedResponse::from(request).replayed(proposed.replayed))
 }

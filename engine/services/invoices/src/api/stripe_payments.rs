@@ -5,7 +5,7 @@ use super::{
 };
 use crate::{command::Order, store, stripe::Tracked, types::Invoice, upgrader};
 use holdfast_api::{
-    Answer, HandlerResult, Problem, RequestContext, list_request, operations,
+    HandlerResult, Problem, RequestContext, TypedResponse, list_request, operations,
     table::{Operation, Reply},
 };
 use holdfast_invoice::{Currency, Number};
@@ -94,7 +94,7 @@ operations! {
             "List Stripe payments with their refunds, disputes and fees",
             "A page of payments, oldest first.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("stripe-payments", &[]),
         header: "ID  INVOICE  RECEIVED  DETAILS",
         show: |page| page.items.iter().map(show_payment).collect();
@@ -108,7 +108,7 @@ operations! {
             "Assign a Stripe payment to an invoice, and book it with its refunds, disputes and fees",
             Reply::json::<Invoice>("The document and its state."),
         )
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .with_body::<Self>("The payment and the invoice.")
         .verb("stripe-assign", &[("payment", "")]),
         show: |invoice| show::row(&invoice.summary);
@@ -122,7 +122,7 @@ operations! {
             "End the alarm for Stripe payments that you book yourself",
             Reply::json::<StripeDismissal>("The number of dismissed payments."),
         )
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .with_body::<Self>("The payments.")
         .verb("stripe-dismiss", &[]);
 }
@@ -175,7 +175,7 @@ async fn list(
     let position = |(sequence, _): &(i64, StripePayment)| AtRow(*sequence);
     let (rows, next) = context.list(&request.list(), PAGE, read, position).await?;
     let payments = rows.into_iter().map(|(_, payment)| payment).collect();
-    Ok(Page::answer((payments, next)))
+    Ok(Page::response((payments, next)))
 }
 
 fn show_payment(payment: &StripePayment) -> String {
@@ -224,5 +224,5 @@ async fn dismiss(
     upgrader::require(context.backend).await?;
     let (outcome, is_replayed) = propose(&context, Order::StripeDismiss { payment }).await?;
     let dismissed = outcome.done;
-    Ok(Answer::from(StripeDismissal { dismissed }).replayed(is_replayed))
+    Ok(TypedResponse::from(StripeDismissal { dismissed }).replayed(is_replayed))
 }

@@ -10,7 +10,7 @@ use crate::{
     types::{ChangeRequest, SubscribeRequest, Subscription},
 };
 use holdfast_api::{
-    Answer, HandlerResult, Problem, RequestContext, Typed, operations,
+    HandlerResult, Problem, RequestContext, Typed, TypedResponse, operations,
     page::ListRequest,
     table::{Operation, Reply},
 };
@@ -28,20 +28,20 @@ const fn changing<T: Typed>(method: Method, id: &'static str, summary: &'static 
         summary,
         Reply::json::<Subscription>("The subscription."),
     )
-    .refusing(OF_CHANGES)
+    .with_errors(OF_CHANGES)
 }
 
 async fn change(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     id: String,
     order: Order,
-) -> Result<Answer<Subscription>, Problem> {
-    let (_, is_replayed) = propose(asked, order).await?;
-    let subscription = read_back(asked.backend, move |tables| {
+) -> Result<TypedResponse<Subscription>, Problem> {
+    let (_, is_replayed) = propose(context, order).await?;
+    let subscription = read_back(context.backend, move |tables| {
         store::subscription(tables, &id)
     })
     .await?;
-    Ok(Answer::from(subscription).replayed(is_replayed))
+    Ok(TypedResponse::from(subscription).replayed(is_replayed))
 }
 
 operations! {
@@ -86,7 +86,7 @@ operations! {
             "Show a subscription",
             "The subscription.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("subscription", &[]),
         show: show::subscription;
 
@@ -98,33 +98,33 @@ operations! {
             "List subscriptions",
             "A page of subscriptions, ordered by id.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("subscriptions", &[]),
         header: "ID  STATUS  CUSTOMER  INTERVAL  INVOICES",
         show: |page| page.items.iter().map(show::subscription).collect();
 }
 
 async fn subscribe(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     mut request: SubscribeRequest,
 ) -> HandlerResult<Subscription> {
-    request.tidy().map_err(Problem::bad_request)?;
+    request.normalize().map_err(Problem::bad_request)?;
     require(
-        &asked,
+        &context,
         &[
             (request.send, Need::Mail),
             (request.collect, Need::Provider),
         ],
     )?;
-    change(&asked, request.id.clone(), Order::Subscribe(request)).await
+    change(&context, request.id.clone(), Order::Subscribe(request)).await
 }
 
 async fn handle_change(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     mut request: ChangeRequest,
 ) -> HandlerResult<Subscription> {
-    request.tidy().map_err(Problem::bad_request)?;
-    change(&asked, request.id.clone(), Order::Change(request)).await
+    request.normalize().map_err(Problem::bad_request)?;
+    change(&context, request.id.clone(), Order::Change(request)).await
 }
 
 /// A subscription to cancel.
@@ -141,25 +141,25 @@ pub struct CancelRequest {
 }
 
 async fn cancel(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     CancelRequest { id, from }: CancelRequest,
 ) -> HandlerResult<Subscription> {
-    change(&asked, id.clone(), Order::Cancel { id, from }).await
+    change(&context, id.clone(), Order::Cancel { id, from }).await
 }
 
 async fn get_subscription(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     ReadRequest { id, consistency }: ReadRequest,
 ) -> HandlerResult<Subscription> {
-    read(asked.backend, consistency, move |tables| {
+    read(context.backend, consistency, move |tables| {
         store::subscription(tables, &id)
     })
     .await
-    .map(Answer::from)
+    .map(TypedResponse::from)
 }
 
 async fn subscriptions(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: ListRequest,
 ) -> HandlerResult<Page<Subscription>> {
     let read = |tables: Reader<'_>, from: Option<AtId>, limit| {
@@ -170,8 +170,8 @@ async fn subscriptions(
             store::body::<Subscription>,
         )
     };
-    asked
+    context
         .list(&request, PAGE, read, |last| AtId(last.terms.id.clone()))
         .await
-        .map(Page::answer)
+        .map(Page::response)
 }

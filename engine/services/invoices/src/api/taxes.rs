@@ -12,7 +12,7 @@ use crate::{
     types::{Entry, EventKind, Status},
 };
 use holdfast_api::{
-    Answer, Backend, Consistency, HandlerResult, Problem, RequestContext, operations,
+    Backend, Consistency, HandlerResult, Problem, RequestContext, TypedResponse, operations,
     table::Operation,
 };
 use holdfast_invoice::{Category, Currency, Date, Number, TaxTotal};
@@ -99,7 +99,7 @@ operations! {
             "Show net amounts and tax by country and rate for a period",
             "The report.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("taxes", &[]),
         show: show_report;
 }
@@ -117,7 +117,7 @@ struct Contribution {
 fn weight(
     tables: Reader<'_>,
     periods: &Periods<'_>,
-    Placed { place, summary }: &Placed,
+    Placed { row_id, summary }: &Placed,
     days: &RangeInclusive<Date>,
 ) -> Result<i64, SqlError> {
     let count = |invoice: i64, event: EventKind, detail: Option<&str>| {
@@ -138,9 +138,9 @@ fn weight(
             summary.number.as_deref(),
         )?);
     }
-    let issued = count(*place, EventKind::Finalized, None)?;
+    let issued = count(*row_id, EventKind::Finalized, None)?;
     if summary.status == Status::Void {
-        return Ok(issued - count(*place, EventKind::Voided, None)?);
+        return Ok(issued - count(*row_id, EventKind::Voided, None)?);
     }
     Ok(issued)
 }
@@ -176,7 +176,7 @@ fn documents(
             continue;
         }
         // A document without amounts has no entry that could be moved, and must not add a row to a closed period.
-        let document = store::full_document(tables, invoice.place)?;
+        let document = store::full_document(tables, invoice.row_id)?;
         if document
             .taxes
             .iter()
@@ -440,7 +440,7 @@ async fn taxes(context: RequestContext<'_>, request: TaxesRequest) -> HandlerRes
         let (rates, _) = from_documents(backend, &request, None).await?;
         (rates, from_entries(backend, &request).await?)
     };
-    Ok(Answer::from(TaxReport {
+    Ok(TypedResponse::from(TaxReport {
         since,
         until,
         rates,

@@ -1,7 +1,7 @@
 //! Reads the balance transactions of Stripe payments, which have the fees. Events contain only their ids.
 
 use super::{
-    scheduler::LOOK,
+    scheduler::POLL_INTERVAL,
     stripe::{ApiError, Stripe},
 };
 use crate::{
@@ -27,7 +27,7 @@ pub(super) fn spawn(host: &Host, tables: &TablesHandle, stripe: Stripe) -> TaskH
         tables: tables.clone(),
         stripe,
     };
-    Schedule::on_leader("invoices-stripe-fees", LOOK).spawn(host, tables.replica(), fees)
+    Schedule::on_leader("invoices-stripe-fees", POLL_INTERVAL).spawn(host, tables.replica(), fees)
 }
 
 struct Fees {
@@ -56,7 +56,7 @@ impl Task for Fees {
             }
 
             let delay = if lookup.error.is_some() {
-                LOOK
+                POLL_INTERVAL
             } else {
                 INTERVAL
             };

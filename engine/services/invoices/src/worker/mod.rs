@@ -18,7 +18,7 @@ pub use stripe::signature as stripe_signature;
 use crate::{
     CheckMutant, Invoices, InvoicesSection, Mutant,
     command::Report,
-    course::Bearing,
+    interlock::Bearing,
     render::{Format, Printer},
     store::{self, TaskRow},
     types::{Entry, Mail, Status, Webhook, Work},
@@ -249,19 +249,26 @@ impl WorkerContext {
         let (now, mutant) = (self.host.unix_time().as_nanos(), self.mutant);
         let read = self.read(move |tables| {
             let row = store::task(tables, row)?;
-            let brake = match row.task.work {
-                Work::Mail(_) | Work::Charge(_) => Bearing::read(tables, now, mutant)?.brake,
+            let pause_reason = match row.task.work {
+                Work::Mail(_) | Work::Charge(_) => Bearing::read(tables, now, mutant)?.pause_reason,
                 Work::Entry(_) | Work::Webhook { .. } => None,
             };
-            Ok((row, brake))
+            Ok((row, pause_reason))
         });
-        let (TaskRow { place, task, .. }, brake) = read.await?;
-        if let Some(brake) = brake {
-            return Ok(Report::Braked(brake));
+        let (
+            TaskRow {
+                invoice_row_id,
+                task,
+                ..
+            },
+            pause_reason,
+        ) = read.await?;
+        if let Some(pause_reason) = pause_reason {
+            return Ok(Report::Braked(pause_reason));
         }
         let report = match &task.work {
             Work::Entry(entry) => self.book(&task.id, entry).await,
-            Work::Mail(mail) => self.mail(&task.id, place, mail).await?,
+            Work::Mail(mail) => self.mail(&task.id, invoice_row_id, mail).await?,
             Work::Webhook { webhook, body } => {
                 let id = webhook.clone();
                 match self
@@ -274,15 +281,16 @@ impl WorkerContext {
             }
             Work::Charge(charge) => match (
                 &self.provider,
-                self.read(move |tables| store::at(tables, place)).await?,
+                self.read(move |tables| store::at(tables, invoice_row_id))
+                    .await?,
             ) {
-                (Some(provider), Some(it)) => {
+                (Some(provider), Some(invoice)) => {
                     let charging = Charging {
                         context: self,
                         provider: &**provider,
                         key: &task.id,
-                        place,
-                        invoice: &it.summary,
+                        invoice_row_id,
+                        invoice: &invoice.summary,
                         charge,
                     };
                     charging.run().await
@@ -292,15 +300,15 @@ impl WorkerContext {
                 }
             },
         };
-        if let Report::Later(why) | Report::Failed(why) = &report
-            && !why.starts_with(PROCESSING)
+        if let Report::Later(reason) | Report::Failed(reason) = &report
+            && !reason.starts_with(PROCESSING)
             && (effect.attempts as usize >= QUICK_RETRIES.len()
                 || matches!(report, Report::Failed(_)))
         {
             tracing::warn!(
                 task = task.id,
                 work = task.work.name(),
-                why,
+                why = reason,
                 "invoice task failed"
             );
         }
@@ -324,14 +332,15 @@ impl WorkerContext {
         match batcher.book(id, entry).await {
             Ok(()) => Report::Done,
             Err(_) if planted!(self.mutant, SilenceIsBooked) => Report::Done,
-            Err(NotBooked(why)) => Report::Later(why),
+            Err(NotBooked(reason)) => Report::Later(reason),
         }
     }
 
-    async fn mail(&self, id: &str, place: i64, mail: &Mail) -> Result<Report, CallError> {
+    async fn mail(&self, id: &str, invoice_row_id: i64, mail: &Mail) -> Result<Report, CallError> {
         let printer = self.printer.clone();
         let read = self.read(move |tables| {
-            let invoice = store::at(tables, place)?.ok_or(SqlError::QueryReturnedNoRows)?;
+            let invoice =
+                store::at(tables, invoice_row_id)?.ok_or(SqlError::QueryReturnedNoRows)?;
             Ok((
                 printer.read(tables, &invoice)?,
                 invoice.summary,
@@ -363,7 +372,7 @@ impl WorkerContext {
         let format = export.format;
         let file = match printable.write(export) {
             Ok(file) => file,
-            Err(why) => return Ok(Report::Failed(why)),
+            Err(reason) => return Ok(Report::Failed(reason)),
         };
         let message = mime::Message {
             id,

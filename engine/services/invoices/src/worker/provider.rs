@@ -8,7 +8,7 @@ use super::{WorkerContext, read_back::propose};
 use crate::{
     CheckMutant, Mutant,
     command::Report,
-    course::Bearing,
+    interlock::Bearing,
     store,
     stripe::account::{self, Action, Claim, Progress},
     types::{Charge, Customer, Summary},
@@ -82,7 +82,7 @@ enum Verdict {
     /// The card may be charged, unless one of these payment intents has paid the invoice or is paying it.
     Passed(Vec<Claim>),
     /// The provider's payments have not been read since a restore.
-    Held(String),
+    OnHold(String),
     /// Billing is paused, for this reason.
     Paused(String),
     /// The outstanding amount is less than the charge.
@@ -93,11 +93,11 @@ enum Verdict {
 
 fn check(
     tables: Reader<'_>,
-    place: i64,
+    invoice_row_id: i64,
     charge: &Charge,
     bearing: Bearing,
 ) -> Result<Verdict, SqlError> {
-    let invoice = store::at(tables, place)?.ok_or(SqlError::QueryReturnedNoRows)?;
+    let invoice = store::at(tables, invoice_row_id)?.ok_or(SqlError::QueryReturnedNoRows)?;
     let customer = store::record::<Customer>(tables, &invoice.summary.customer)?;
     let has_same_details = customer.is_some_and(|customer| {
         customer.stripe_customer.as_ref() == Some(&charge.customer)
@@ -108,10 +108,10 @@ fn check(
         Verdict::NotOwed
     } else if !has_same_details {
         Verdict::DetailsChanged
-    } else if let Some(reason) = bearing.brake {
+    } else if let Some(reason) = bearing.pause_reason {
         Verdict::Paused(reason)
     } else if let Some(reason) = Progress::read(tables)?.hold() {
-        Verdict::Held(reason)
+        Verdict::OnHold(reason)
     } else {
         Verdict::Passed(account::claims(tables, &invoice)?)
     })
@@ -123,7 +123,7 @@ pub(super) struct Charging<'a> {
     pub provider: &'a dyn Provider,
     /// The task's id.
     pub key: &'a str,
-    pub place: i64,
+    pub invoice_row_id: i64,
     pub invoice: &'a Summary,
     pub charge: &'a Charge,
 }
@@ -133,8 +133,8 @@ impl Charging<'_> {
     pub async fn run(self) -> Report {
         let is_planted = planted!(self.context.mutant, SilenceIsDeclined);
         self.step().await.unwrap_or_else(|setback| match setback {
-            Setback::Unknown(why) if !is_planted => Report::Later(why),
-            Setback::Unknown(why) | Setback::Declined(why) => Report::Failed(why),
+            Setback::Unknown(reason) if !is_planted => Report::Later(reason),
+            Setback::Unknown(reason) | Setback::Declined(reason) => Report::Failed(reason),
         })
     }
 
@@ -181,7 +181,7 @@ impl Charging<'_> {
         }
 
         match verdict {
-            Verdict::Held(reason) => Ok(Report::Later(reason)),
+            Verdict::OnHold(reason) => Ok(Report::Later(reason)),
             Verdict::Passed(_) => {
                 provider.confirm(&intent).await?;
                 Ok(Report::Charged(intent))
@@ -245,12 +245,17 @@ impl Charging<'_> {
 
         let now = context.host.unix_time().as_nanos();
         let mutant = context.mutant;
-        let place = self.place;
+        let invoice_row_id = self.invoice_row_id;
         let charge = self.charge.clone();
         let verdict = context
             .tables
             .read(Consistency::Linearizable, move |tables| {
-                check(tables, place, &charge, Bearing::read(tables, now, mutant)?)
+                check(
+                    tables,
+                    invoice_row_id,
+                    &charge,
+                    Bearing::read(tables, now, mutant)?,
+                )
             });
         verdict
             .await

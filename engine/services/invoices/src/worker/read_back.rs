@@ -1,12 +1,12 @@
 //! Reads the events, balance transactions and payouts of the Stripe account, in [rounds](crate::stripe::account).
 
 use super::{
-    scheduler::LOOK,
+    scheduler::POLL_INTERVAL,
     stripe::{ApiError, Stripe},
 };
 use crate::{
     command::CommandError,
-    course::Bearing,
+    interlock::Bearing,
     store,
     stripe::{
         self,
@@ -39,8 +39,11 @@ pub(super) fn spawn(host: &Host, tables: &TablesHandle, stripe: Stripe) -> TaskH
         stripe,
         due_at: 0,
     };
-    Schedule::on_leader("invoices-stripe-read", LOOK)
-        .woken_by(tables.changed_for(StripeAccount::SCHEMA.name), LOOK / 4)
+    Schedule::on_leader("invoices-stripe-read", POLL_INTERVAL)
+        .woken_by(
+            tables.changed_for(StripeAccount::SCHEMA.name),
+            POLL_INTERVAL / 4,
+        )
         .spawn(host, tables.replica(), task)
 }
 
@@ -159,7 +162,7 @@ impl Task for ReadBack {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
         Box::pin(async {
             match self.step().await {
-                Err(CallError::NotUpgraded) => Ok(Next::After(5 * LOOK)),
+                Err(CallError::NotUpgraded) => Ok(Next::After(5 * POLL_INTERVAL)),
                 next => Ok(next?),
             }
         })
@@ -212,7 +215,7 @@ impl ReadBack {
                     is_permanent: !matches!(error, ApiError::Transient(_) | ApiError::Internal(_)),
                 };
                 self.propose(failure).await?;
-                PERIOD.min(LOOK * (1 << state.progress.failures.min(10)))
+                PERIOD.min(POLL_INTERVAL * (1 << state.progress.failures.min(10)))
             }
         };
         self.due_at = self.host.now().as_nanos() + delay.as_nanos() as u64;
@@ -244,12 +247,12 @@ impl ReadBack {
             transactions: Vec::new(),
             payouts: Vec::new(),
         };
-        let mut has_news = false;
+        let mut has_changes = false;
         for object in objects.iter().rev() {
-            has_news |= self.read_object(state, object, &mut page).await?;
+            has_changes |= self.read_object(state, object, &mut page).await?;
         }
         // An unknown object beyond the bound has appeared late, and there may be more of them.
-        page.round.after = last.filter(|_| has_more && (has_news || !is_past_bound));
+        page.round.after = last.filter(|_| has_more && (has_changes || !is_past_bound));
         Ok(page)
     }
 

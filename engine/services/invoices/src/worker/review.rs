@@ -4,7 +4,7 @@
 //! In both cases the most recently booked entries are missing. Each new leader therefore searches backwards, in
 //! doubling steps, for a run of entries that are all present.
 
-use super::{Books, NotBooked, scheduler::LOOK};
+use super::{Books, NotBooked, scheduler::POLL_INTERVAL};
 use crate::{
     Invoices,
     command::{Command, Order},
@@ -29,7 +29,7 @@ pub(super) fn spawn(host: &Host, tables: &TablesHandle, books: Arc<dyn Books>) -
         tables: tables.clone(),
         books,
     };
-    Schedule::on_leader("invoices-review", LOOK).spawn(host, tables.replica(), review)
+    Schedule::on_leader("invoices-review", POLL_INTERVAL).spawn(host, tables.replica(), review)
 }
 
 struct Review {

@@ -15,7 +15,7 @@ use holdfast_tables::{CallError, TablesHandle};
 use std::time::Duration;
 
 /// The polling interval.
-pub(super) const LOOK: Duration = Duration::from_secs(1);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The delay between two scheduler commands, so that client commands are not starved.
 const BREATH: Duration = Duration::from_millis(10);
 
@@ -27,7 +27,7 @@ pub(super) fn spawn(host: &Host, tables: &TablesHandle, outside: &Outside) -> Ta
         mutant: outside.mutant,
         last_run: None,
     };
-    Schedule::on_leader("invoices-scheduler", LOOK)
+    Schedule::on_leader("invoices-scheduler", POLL_INTERVAL)
         .delayed()
         .spawn(host, tables.replica(), scheduler)
 }
@@ -74,7 +74,7 @@ impl Scheduler {
                 Some(Order::Wake)
             }
             _ if due.is_due => Some(Order::Tick),
-            _ if due.has_held && self.has_ledger => Some(Order::Release),
+            _ if due.has_on_hold && self.has_ledger => Some(Order::Release),
             _ => None,
         };
         let mut done = 0;

@@ -26,7 +26,7 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Wire for T {}
 /// The reason an email was not accepted.
 enum Failure {
     /// The server permanently rejected this email.
-    Refused(String),
+    Rejected(String),
     /// Any other failure, including a wrong password, which an operator can fix.
     Other(String),
 }
@@ -39,14 +39,14 @@ impl From<io::Error> for Failure {
 
 impl Failure {
     fn mendable(self) -> Failure {
-        let (Failure::Refused(why) | Failure::Other(why)) = self;
-        Failure::Other(why)
+        let (Failure::Rejected(reason) | Failure::Other(reason)) = self;
+        Failure::Other(reason)
     }
 }
 
-struct Talk(BufReader<Box<dyn Wire>>);
+struct Session(BufReader<Box<dyn Wire>>);
 
-impl Talk {
+impl Session {
     /// Reads a reply, whose code must begin with the digit `class`. Returns its lines without the codes.
     async fn reply(&mut self, class: char) -> Result<Vec<String>, Failure> {
         let (mut reader, mut lines) = ((&mut self.0).take(REPLY_BYTES), Vec::new());
@@ -64,21 +64,21 @@ impl Talk {
             };
             lines.push(line.get(4..).unwrap_or_default().trim().to_owned());
             if line.as_bytes()[3] != b'-' {
-                let said = format!(
+                let message = format!(
                     "it says {code} {}",
                     lines.join(" ").chars().take(300).collect::<String>()
                 );
                 return match code {
                     _ if code.starts_with(class) => Ok(lines),
                     // 530 means that authentication or TLS is required.
-                    _ if code.starts_with('5') && code != "530" => Err(Failure::Refused(said)),
-                    _ => Err(Failure::Other(said)),
+                    _ if code.starts_with('5') && code != "530" => Err(Failure::Rejected(message)),
+                    _ => Err(Failure::Other(message)),
                 };
             }
         }
     }
 
-    async fn ask(&mut self, command: &str, class: char) -> Result<Vec<String>, Failure> {
+    async fn send_command(&mut self, command: &str, class: char) -> Result<Vec<String>, Failure> {
         self.0
             .write_all(format!("{command}\r\n").as_bytes())
             .await?;
@@ -139,23 +139,29 @@ impl Mailer {
             .await
         {
             Ok(Ok(())) => Report::Done,
-            Ok(Err(Failure::Refused(why))) => Report::Failed(format!("{server}: {why}")),
-            Ok(Err(Failure::Other(why))) => Report::Later(format!("{server}: {why}")),
+            Ok(Err(Failure::Rejected(reason))) => Report::Failed(format!("{server}: {reason}")),
+            Ok(Err(Failure::Other(reason))) => Report::Later(format!("{server}: {reason}")),
             Err(_) => Report::Later(format!("{server} does not answer in time")),
         }
     }
 
     async fn deliver(&self, from: &str, to: &[String], message: &str) -> Result<(), Failure> {
-        let mut talk = self.open().await.map_err(Failure::mendable)?;
-        talk.ask(&format!("MAIL FROM:<{from}>"), '2')
+        let mut session = self.open().await.map_err(Failure::mendable)?;
+        session
+            .send_command(&format!("MAIL FROM:<{from}>"), '2')
             .await
             .map_err(Failure::mendable)?;
         for address in to {
-            talk.ask(&format!("RCPT TO:<{address}>"), '2').await?;
+            session
+                .send_command(&format!("RCPT TO:<{address}>"), '2')
+                .await?;
         }
-        talk.ask("DATA", '3').await?;
-        talk.ask(&format!("{message}."), '2').await?;
-        let _ = self.host.timeout(QUIT_TIMEOUT, talk.ask("QUIT", '2')).await;
+        session.send_command("DATA", '3').await?;
+        session.send_command(&format!("{message}."), '2').await?;
+        let _ = self
+            .host
+            .timeout(QUIT_TIMEOUT, session.send_command("QUIT", '2'))
+            .await;
         Ok(())
     }
 
@@ -176,24 +182,24 @@ impl Mailer {
     }
 
     /// Starts TLS. Buffered bytes are discarded, because they arrived unencrypted.
-    async fn secure(&self, talk: Talk) -> Result<Talk, Failure> {
+    async fn secure(&self, session: Session) -> Result<Session, Failure> {
         let name = ServerName::try_from(self.name.clone()).map_err(io::Error::other)?;
-        Ok(Talk(BufReader::new(Box::new(
-            self.tls.connect(name, talk.0.into_inner()).await?,
+        Ok(Session(BufReader::new(Box::new(
+            self.tls.connect(name, session.0.into_inner()).await?,
         ))))
     }
 
     /// Connects, sends `EHLO`, and authenticates.
-    async fn open(&self) -> Result<Talk, Failure> {
+    async fn open(&self) -> Result<Session, Failure> {
         let stream = self.connect().await?;
         let is_plain = self.is_plain || stream.peer_addr().ip().is_loopback();
         let hello = match stream.local_addr().ip() {
             std::net::IpAddr::V4(ip) => format!("EHLO [{ip}]"),
             std::net::IpAddr::V6(ip) => format!("EHLO [IPv6:{ip}]"),
         };
-        let mut talk = Talk(BufReader::new(Box::new(stream)));
+        let mut session = Session(BufReader::new(Box::new(stream)));
         if self.starts_with_tls {
-            talk = self.secure(talk).await?;
+            session = self.secure(session).await?;
         }
         let silent = |_| {
             Failure::Other(
@@ -201,10 +207,10 @@ impl Mailer {
             )
         };
         self.host
-            .timeout(2 * CONNECT_TIMEOUT, talk.reply('2'))
+            .timeout(2 * CONNECT_TIMEOUT, session.reply('2'))
             .await
             .map_err(silent)??;
-        let mut offers = talk.ask(&hello, '2').await?;
+        let mut offers = session.send_command(&hello, '2').await?;
         let has_tls = offers
             .iter()
             .any(|offer| offer.eq_ignore_ascii_case("STARTTLS"));
@@ -217,27 +223,28 @@ impl Mailer {
                         .to_owned(),
                 ));
             }
-            talk.ask("STARTTLS", '2').await?;
-            talk = self.secure(talk).await?;
-            offers = talk.ask(&hello, '2').await?;
+            session.send_command("STARTTLS", '2').await?;
+            session = self.secure(session).await?;
+            offers = session.send_command(&hello, '2').await?;
         }
         if let Some((user, password)) = &self.login {
             let mut offers = offers.iter().map(|offer| offer.to_ascii_uppercase());
             if offers.any(|offer| offer.starts_with("AUTH") && offer.contains("PLAIN")) {
-                talk.ask(
-                    &format!(
-                        "AUTH PLAIN {}",
-                        BASE64.encode(format!("\0{user}\0{password}"))
-                    ),
-                    '2',
-                )
-                .await?;
+                session
+                    .send_command(
+                        &format!(
+                            "AUTH PLAIN {}",
+                            BASE64.encode(format!("\0{user}\0{password}"))
+                        ),
+                        '2',
+                    )
+                    .await?;
             } else {
-                talk.ask("AUTH LOGIN", '3').await?;
-                talk.ask(&BASE64.encode(user), '3').await?;
-                talk.ask(&BASE64.encode(password), '2').await?;
+                session.send_command("AUTH LOGIN", '3').await?;
+                session.send_command(&BASE64.encode(user), '3').await?;
+                session.send_command(&BASE64.encode(password), '2').await?;
             }
         }
-        Ok(talk)
+        Ok(session)
     }
 }

@@ -22,7 +22,7 @@ use url::{Url, form_urlencoded};
 /// The API version of all requests. Without it, Stripe would use the account's default, which can change.
 const API_VERSION: &str = "2024-12-18.acacia";
 /// The maximum size of a response, in bytes. A page has up to 100 events, each with a whole object.
-const ANSWER_BYTES: u64 = 16 << 20;
+const MAX_RESPONSE_BYTES: u64 = 16 << 20;
 /// The maximum time between the signing of an event and its arrival, in seconds.
 const TOLERANCE: u64 = 300;
 const IN_A_PATH: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_');
@@ -109,7 +109,7 @@ impl Stripe {
     }
 
     /// Sends a request to a path below `/v1`: a POST if an idempotency key and a form are given, otherwise a GET.
-    async fn ask(
+    async fn request(
         &self,
         path: &[&str],
         post: Option<(&str, &[(&str, &str)])>,
@@ -148,14 +148,16 @@ impl Stripe {
             .and_then(|request| request.header("authorization", &self.authorization))
             .and_then(|request| request.header("stripe-version", API_VERSION));
         let request = request.map_err(|error| unknown(&error))?;
-        let answer = self
+        let response = self
             .client
-            .send(&request, &|_| BodyPolicy::Collect { max: ANSWER_BYTES })
+            .send(&request, &|_| BodyPolicy::Collect {
+                max: MAX_RESPONSE_BYTES,
+            })
             .await;
-        let answer = answer.map_err(|error| unknown(&error))?;
+        let response = response.map_err(|error| unknown(&error))?;
         let (status, body) = (
-            answer.head.status,
-            serde_json::from_slice::<Value>(&answer.body).unwrap_or_default(),
+            response.head.status,
+            serde_json::from_slice::<Value>(&response.body).unwrap_or_default(),
         );
         if status == StatusCode::OK && body.is_object() {
             Ok(body)
@@ -166,7 +168,7 @@ impl Stripe {
 
     /// Reads an object of a collection. Returns null if Stripe does not have it.
     pub async fn find(&self, collection: &str, id: &str) -> Result<Value, ApiError> {
-        match self.ask(&[collection, id], None).await {
+        match self.request(&[collection, id], None).await {
             Err(ApiError::NotFound(_)) => Ok(Value::Null),
             found => found,
         }
@@ -219,7 +221,7 @@ impl Stripe {
 
     /// Looks up a customer's default payment method at Stripe.
     async fn default_method(&self, customer: &str) -> Result<String, Setback> {
-        let known = self.ask(&["customers", customer], None).await?;
+        let known = self.request(&["customers", customer], None).await?;
         let method = known["invoice_settings"]["default_payment_method"]
             .as_str()
             .or(known["default_source"].as_str());
@@ -234,7 +236,7 @@ impl Stripe {
     async fn confirm_off_session(&self, id: &str) -> Result<Value, ApiError> {
         let path = ["payment_intents", id, "confirm"];
         match self
-            .ask(
+            .request(
                 &path,
                 Some((
                     &self.fresh_key(&format!("{id}-off-session")),
@@ -243,16 +245,16 @@ impl Stripe {
             )
             .await
         {
-            Err(ApiError::Rejected(why)) if why.ends_with("Unexpected off_session") => {
-                self.ask(&path, Some((&self.fresh_key(id), &[]))).await
+            Err(ApiError::Rejected(reason)) if reason.ends_with("Unexpected off_session") => {
+                self.request(&path, Some((&self.fresh_key(id), &[]))).await
             }
-            answer => answer,
+            result => result,
         }
     }
 
     /// Reads a payment intent. An error response does not indicate whether money has moved.
     async fn intent(&self, intent: &str) -> Result<Value, Setback> {
-        let read = self.ask(&["payment_intents", intent], None).await;
+        let read = self.request(&["payment_intents", intent], None).await;
         read.map_err(|error| Setback::Unknown(error.to_string()))
     }
 }
@@ -287,11 +289,12 @@ impl Provider for Stripe {
                     &format!("id:{}", invoice.id),
                 ),
             ];
-            let intent = match self.ask(&["payment_intents"], Some((key, &form))).await {
+            let intent = match self.request(&["payment_intents"], Some((key, &form))).await {
                 // An intent that the failed request may have created is never confirmed.
                 Err(ApiError::Internal(_)) => {
                     let key = self.fresh_key(key);
-                    self.ask(&["payment_intents"], Some((&key, &form))).await?
+                    self.request(&["payment_intents"], Some((&key, &form)))
+                        .await?
                 }
                 response => response?,
             };
@@ -344,7 +347,7 @@ impl Provider for Stripe {
             match self.confirm_off_session(id).await.map_err(Setback::from) {
                 Ok(confirmed) => outcome(&confirmed, None),
                 // Another attempt may have confirmed it in the meantime.
-                Err(Setback::Declined(why)) => outcome(&self.intent(id).await?, Some(why)),
+                Err(Setback::Declined(reason)) => outcome(&self.intent(id).await?, Some(reason)),
                 Err(unknown) => Err(unknown),
             }
         })
@@ -354,7 +357,7 @@ impl Provider for Stripe {
         Box::pin(async move {
             let key = self.fresh_key(&format!("{id}-cancel"));
             let path = ["payment_intents", id, "cancel"];
-            let response = self.ask(&path, Some((&key, &[]))).await;
+            let response = self.request(&path, Some((&key, &[]))).await;
             // An earlier confirmation may have arrived in the meantime. The next attempt reads the state.
             response
                 .map(drop)
@@ -365,20 +368,20 @@ impl Provider for Stripe {
 
 /// Returns `Ok` if a payment intent has succeeded. `rejection` is Stripe's error response to its confirmation.
 fn outcome(intent: &Value, rejection: Option<String>) -> Result<(), Setback> {
-    let why = intent["last_payment_error"]["message"]
+    let reason = intent["last_payment_error"]["message"]
         .as_str()
-        .map(|why| format!("Stripe declines it: {why}"));
+        .map(|reason| format!("Stripe declines it: {reason}"));
     match (
         intent["status"].as_str().unwrap_or_default(),
-        rejection.or(why),
+        rejection.or(reason),
     ) {
         ("succeeded", _) => Ok(()),
-        ("requires_confirmation", Some(why)) => Err(Setback::Declined(why)),
+        ("requires_confirmation", Some(reason)) => Err(Setback::Declined(reason)),
         ("requires_action", None) => Err(Setback::Declined(
             "Stripe has not charged it: requires_action. The customer must authenticate the payment".to_owned(),
         )),
-        (status @ ("requires_payment_method" | "requires_action" | "canceled"), why) => {
-            Err(Setback::Declined(why.unwrap_or_else(|| {
+        (status @ ("requires_payment_method" | "requires_action" | "canceled"), reason) => {
+            Err(Setback::Declined(reason.unwrap_or_else(|| {
                 format!("Stripe has not charged it: {status}")
             })))
         }
@@ -459,13 +462,14 @@ mod tests {
 
     #[test]
     fn amounts_are_counted_as_stripe_does() {
-        let told = |code: &str, amount| to_stripe_units(amount, code.parse().expect("a currency"));
+        let convert =
+            |code: &str, amount| to_stripe_units(amount, code.parse().expect("a currency"));
         assert_eq!(
             [
-                told("EUR", 1990),
-                told("JPY", 500),
-                told("ISK", 5),
-                told("MGA", 150)
+                convert("EUR", 1990),
+                convert("JPY", 500),
+                convert("ISK", 5),
+                convert("MGA", 150)
             ],
             [Some(1990), Some(500), Some(500), None]
         );

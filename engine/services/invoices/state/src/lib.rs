@@ -10,7 +10,7 @@
 
 pub mod apply;
 pub mod command;
-pub mod course;
+pub mod interlock;
 pub mod mutant;
 pub mod store;
 pub mod stripe;

@@ -85,22 +85,22 @@ pub fn seller(tables: Reader<'_>) -> Result<Seller, SqlError> {
 /// An invoice with its row id.
 #[derive(Clone, Debug)]
 pub struct Placed {
-    pub place: i64,
+    pub row_id: i64,
     pub summary: Summary,
 }
 
 /// Decodes a row of `place, summary`.
 pub fn placed(row: &Row<'_>) -> Result<Placed, SqlError> {
     Ok(Placed {
-        place: row.get(0)?,
+        row_id: row.get(0)?,
         summary: column(row, 1)?,
     })
 }
 
-pub fn at(tables: Reader<'_>, place: i64) -> Result<Option<Placed>, SqlError> {
+pub fn at(tables: Reader<'_>, row_id: i64) -> Result<Option<Placed>, SqlError> {
     tables.first(
         "SELECT place, summary FROM invoices WHERE place = ?1",
-        [place],
+        [row_id],
         placed,
     )
 }
@@ -127,22 +127,22 @@ pub fn find(tables: Reader<'_>, name: &str) -> Applied<Placed> {
         Some(("id", id)) => by_id(tables, id)?,
         Some(("number", number)) => by_number(tables, number)?,
         _ => match (by_id(tables, name)?, by_number(tables, name)?) {
-            (Some(one), Some(other)) if one.place != other.place => {
+            (Some(left), Some(other)) if left.row_id != other.row_id => {
                 return Err(invalid(format!(
                     "`{name}` is the id of one invoice and the number of another: use id:{name} or number:{name}"
                 )));
             }
             (None, None) => by_number(tables, &name.to_uppercase())?,
-            (one, other) => one.or(other),
+            (left, other) => left.or(other),
         },
     };
     found.ok_or_else(|| not_found(format!("invoice `{name}` not found")))
 }
 
-pub fn document(tables: Reader<'_>, place: i64) -> Result<Document, SqlError> {
+pub fn document(tables: Reader<'_>, row_id: i64) -> Result<Document, SqlError> {
     tables.one(
         "SELECT document FROM invoices_documents WHERE place = ?1",
-        [place],
+        [row_id],
         body,
     )
 }
@@ -164,9 +164,9 @@ impl Deref for FullDocument {
     }
 }
 
-pub fn full_document(tables: Reader<'_>, place: i64) -> Result<FullDocument, SqlError> {
+pub fn full_document(tables: Reader<'_>, row_id: i64) -> Result<FullDocument, SqlError> {
     let sql = "SELECT document, ifnull(document -> 'supplement', '{}') FROM invoices_documents WHERE place = ?1";
-    tables.one(sql, [place], |row| {
+    tables.one(sql, [row_id], |row| {
         Ok(FullDocument {
             document: column(row, 0)?,
             supplement: column(row, 1)?,
@@ -174,18 +174,18 @@ pub fn full_document(tables: Reader<'_>, place: i64) -> Result<FullDocument, Sql
     })
 }
 
-pub fn draft(tables: Reader<'_>, place: i64) -> Result<Option<Draft>, SqlError> {
+pub fn draft(tables: Reader<'_>, row_id: i64) -> Result<Option<Draft>, SqlError> {
     tables.one(
         "SELECT draft FROM invoices_documents WHERE place = ?1",
-        [place],
+        [row_id],
         body,
     )
 }
 
-pub fn payments(tables: Reader<'_>, place: i64) -> Result<Vec<Payment>, SqlError> {
+pub fn payments(tables: Reader<'_>, row_id: i64) -> Result<Vec<Payment>, SqlError> {
     tables.all(
         "SELECT body FROM invoices_payments WHERE place = ?1 ORDER BY rowid",
-        [place],
+        [row_id],
         body,
     )
 }
@@ -212,7 +212,7 @@ pub fn subscription(tables: Reader<'_>, id: &str) -> Applied<Subscription> {
 pub struct TaskRow {
     pub row: i64,
     /// The row id of its invoice.
-    pub place: i64,
+    pub invoice_row_id: i64,
     pub lane: String,
     pub task: Task,
 }
@@ -221,7 +221,7 @@ pub struct TaskRow {
 pub fn task_row(row: &Row<'_>) -> Result<TaskRow, SqlError> {
     Ok(TaskRow {
         row: row.get(0)?,
-        place: row.get(1)?,
+        invoice_row_id: row.get(1)?,
         lane: row.get(2)?,
         task: column(row, 3)?,
     })
@@ -235,10 +235,10 @@ pub fn task(tables: Reader<'_>, row: i64) -> Result<TaskRow, SqlError> {
     )
 }
 
-pub fn tasks(tables: Reader<'_>, place: i64) -> Result<Vec<TaskRow>, SqlError> {
+pub fn tasks(tables: Reader<'_>, row_id: i64) -> Result<Vec<TaskRow>, SqlError> {
     tables.all(
         "SELECT id, place, lane, body FROM invoices_tasks WHERE place = ?1 ORDER BY id",
-        [place],
+        [row_id],
         task_row,
     )
 }

@@ -59,7 +59,7 @@ fn create(change: &mut Change<'_>, new: &NewKey) -> Result<Outcome, Fault<KeysEr
             new.expires_at.map(u64::cast_signed)
         ],
     )?;
-    answer(change, new.id)
+    key_outcome(change, new.id)
 }
 
 fn revoke(change: &mut Change<'_>, id: KeyId) -> Result<Outcome, Fault<KeysError>> {
@@ -71,11 +71,11 @@ fn revoke(change: &mut Change<'_>, id: KeyId) -> Result<Outcome, Fault<KeysError
     )?;
     match found {
         0 => Err(Fault::Refused(KeysError::NotFound(id))),
-        _ => answer(change, id),
+        _ => key_outcome(change, id),
     }
 }
 
-fn answer(change: &mut Change<'_>, id: KeyId) -> Result<Outcome, Fault<KeysError>> {
+fn key_outcome(change: &mut Change<'_>, id: KeyId) -> Result<Outcome, Fault<KeysError>> {
     change.concerns(format!("key {id}"));
     let record = query::find(**change, id)?.expect("it has just been written");
     Ok(Outcome::Key(Box::new(record)))

@@ -89,8 +89,8 @@ fn record(bytes: &[u8]) -> KeyRecord {
 
 fn run(test: impl FnOnce(&mut World<'_>) + Send + 'static) {
     let runtime = Builder::new_current_thread().build().expect("a runtime");
-    let folder = tempfile::tempdir().expect("a folder");
-    let host: Host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
+    let directory = tempfile::tempdir().expect("a folder");
+    let host: Host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
     runtime.block_on(host.blocking(|disk| {
         let options = TablesOptions {
             path: PathBuf::from("tables.db"),
@@ -134,7 +134,7 @@ fn revoke(seed: u64) -> Command {
 #[test]
 fn a_key_is_created_found_and_revoked_for_good() {
     run(|world| {
-        let made = world.propose(Command::Create(new(1))).expect("created");
+        let created = world.propose(Command::Create(new(1))).expect("created");
         let expected = KeyRecord {
             number: 1,
             id: key(1).id(),
@@ -145,16 +145,16 @@ fn a_key_is_created_found_and_revoked_for_good() {
             expires_at: None,
             revoked_at: None,
         };
-        assert_eq!(made, expected);
-        let id = made.id;
+        assert_eq!(created, expected);
+        let id = created.id;
         assert_eq!(
             world.read(|reader| query::find(reader, id)),
-            Some(made.clone())
+            Some(created.clone())
         );
         let (found, hash) = world
             .read(|reader| query::credentials(reader, id))
             .expect("it is there");
-        assert!(found == made && hash.is_of(&key(1)) && !hash.is_of(&key(2)));
+        assert!(found == created && hash.is_of(&key(1)) && !hash.is_of(&key(2)));
 
         world.time += SECOND;
         let revoked = world.propose(revoke(1)).expect("revoked");
@@ -172,7 +172,7 @@ fn a_key_is_created_found_and_revoked_for_good() {
 }
 
 #[test]
-fn what_cannot_be_is_refused_and_nothing_happens() {
+fn what_cannot_be_is_rejected_and_nothing_happens() {
     run(|world| {
         world.propose(Command::Create(new(1))).expect("created");
         let id = key(1).id();
@@ -185,7 +185,7 @@ fn what_cannot_be_is_refused_and_nothing_happens() {
         assert_eq!(world.propose(revoke(9)), Err(KeysError::NotFound(unknown)));
 
         let scopes = |scopes: &[&str]| scopes.iter().map(|scope| scope.to_string()).collect();
-        let many: Vec<String> = (0..=MAX_SCOPES).map(|n| format!("area{n}:read")).collect();
+        let too_many: Vec<String> = (0..=MAX_SCOPES).map(|n| format!("area{n}:read")).collect();
         let (long, far) = ("a".repeat(MAX_SCOPE_BYTES + 1), u64::MAX / 2 + 1);
         let bad = |change: &dyn Fn(&mut NewKey)| {
             let mut bad = new(3);
@@ -199,7 +199,7 @@ fn what_cannot_be_is_refused_and_nothing_happens() {
             ),
             ("name", bad(&|new| new.name = "a\nb".into())),
             ("scopes", bad(&|new| new.scopes.clear())),
-            ("scopes", bad(&|new| new.scopes = many_of(&many))),
+            ("scopes", bad(&|new| new.scopes = many_of(&too_many))),
             ("scopes", bad(&|new| new.scopes = scopes(&[""]))),
             (
                 "scopes",
@@ -213,22 +213,24 @@ fn what_cannot_be_is_refused_and_nothing_happens() {
             ("expires_at", bad(&|new| new.expires_at = Some(far))),
         ] {
             match world.propose(Command::Create(bad)) {
-                Err(KeysError::Invalid { field: told, .. }) => assert_eq!(told, field),
+                Err(KeysError::Invalid {
+                    field: reported, ..
+                }) => assert_eq!(reported, field),
                 other => panic!("{field}: {other:?}"),
             }
         }
-        let kept = world.read(|reader| query::list(reader, None, 10));
-        assert_eq!(kept.len(), 1);
+        let stored = world.read(|reader| query::list(reader, None, 10));
+        assert_eq!(stored.len(), 1);
         // What is just within the bounds is taken.
-        let most: Vec<String> = (1..=MAX_SCOPES).map(|n| format!("area{n}:read")).collect();
+        let max_scopes: Vec<String> = (1..=MAX_SCOPES).map(|n| format!("area{n}:read")).collect();
         let good = NewKey {
             name: "n".repeat(MAX_NAME_BYTES),
-            scopes: most.into_iter().collect(),
+            scopes: max_scopes.into_iter().collect(),
             expires_at: Some(NOW.as_nanos() + 1),
             ..new(4)
         };
-        let made = world.propose(Command::Create(good)).expect("created");
-        assert_eq!(made.scopes.len(), MAX_SCOPES);
+        let created = world.propose(Command::Create(good)).expect("created");
+        assert_eq!(created.scopes.len(), MAX_SCOPES);
     });
 }
 
@@ -255,7 +257,7 @@ fn keys_are_listed_page_by_page_the_newest_first() {
 }
 
 #[test]
-fn a_repetition_tells_the_first_outcome_and_the_audit_log_tells_who() {
+fn a_repetition_returns_the_first_outcome_and_the_audit_log_names_the_caller() {
     run(|world| {
         let caller = |operation: &str| Caller {
             actor: "root".to_owned(),
@@ -276,18 +278,18 @@ fn a_repetition_tells_the_first_outcome_and_the_audit_log_tells_who() {
         assert_eq!(world.read(|reader| query::list(reader, None, 9)).len(), 1);
         world.propose_as(Some(caller("revokeKey")), &[revoke(1), revoke(9)]);
         let audit = world.audit();
-        let told: Vec<String> = audit
+        let lines: Vec<String> = audit
             .iter()
-            .map(|one| {
+            .map(|entry| {
                 format!(
                     "{} {} {} {}",
-                    one.actor, one.service, one.operation, one.resource
+                    entry.actor, entry.service, entry.operation, entry.resource
                 )
             })
             .collect();
         let resource = format!("key {}", key(1).id());
         assert_eq!(
-            told,
+            lines,
             [
                 format!("root keys revokeKey {resource}"),
                 format!("root keys createKey {resource}")
@@ -305,9 +307,9 @@ fn no_secret_is_in_what_is_written_or_shown() {
         let encoded = postcard::to_stdvec(&command).expect("it encodes");
         let shown = format!("{command:?}{}", String::from_utf8_lossy(&encoded));
         assert!(!shown.contains(&secret) && shown.contains(key(1).id().as_str()));
-        let made = world.propose(command).expect("created");
+        let created = world.propose(command).expect("created");
         let hash = key(1).hash().to_string();
-        let outcome = format!("{made:?}");
+        let outcome = format!("{created:?}");
         assert!(!outcome.contains(&secret) && !outcome.contains(&hash));
     });
 }

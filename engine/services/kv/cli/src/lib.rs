@@ -26,7 +26,7 @@ use std::{
 /// The maximum number of pairs that `list` requests per page.
 const PAGE: u64 = 1000;
 /// The interval between progress reports of a long-running command.
-const TELL: Duration = Duration::from_secs(2);
+const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Read and write keys.
 #[derive(Debug, Subcommand)]
@@ -222,9 +222,9 @@ impl Delete {
     async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
         let client = connection.client(host).await?;
         let reply = if self.prefix {
-            let mut progress = Progress::every(host, TELL);
-            let tell = |deleted| progress.tell(format_args!("deleted {deleted}"));
-            client.delete_prefix(self.key.as_bytes(), tell).await?
+            let mut progress = Progress::every(host, REPORT_INTERVAL);
+            let report = |deleted| progress.report(format_args!("deleted {deleted}"));
+            client.delete_prefix(self.key.as_bytes(), report).await?
         } else {
             client.delete(self.key.as_bytes(), Condition::None).await?
         };
@@ -343,8 +343,8 @@ impl Compact {
         if connection.json {
             print_json(&reply)?;
         } else {
-            let (kept, now) = (reply.compact_revision, reply.revision);
-            writeln!(io::stdout(), "readable from revision {kept} to {now}")?;
+            let (compacted, now) = (reply.compact_revision, reply.revision);
+            writeln!(io::stdout(), "readable from revision {compacted} to {now}")?;
         }
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! Export and import of keys as JSON lines.
 
 use super::{
-    TELL, all_pages,
+    REPORT_INTERVAL, all_pages,
     records::{Pair, Parsed, parse, text_of},
 };
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
@@ -83,38 +83,39 @@ fn field(name: &str, bytes: &[u8]) -> (String, Value) {
 
 impl Import {
     pub async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
-        let wrong = |why: String| {
+        let invalid = |reason: String| {
             Failure::Invalid(format!(
-                "{}: {why}. Nothing was changed",
+                "{}: {reason}. Nothing was changed",
                 self.file.display()
             ))
         };
         let bytes =
-            read_input(&self.file, MAX_FILE_BYTES).map_err(|error| wrong(error.to_string()))?;
+            read_input(&self.file, MAX_FILE_BYTES).map_err(|error| invalid(error.to_string()))?;
         let Parsed {
             pairs,
             dropped,
             lacks_values,
-        } = parse(&text_of(bytes).map_err(wrong)?).map_err(wrong)?;
-        for (what, count) in dropped {
-            eprintln!("warning: {count} of the keys have {what}");
+        } = parse(&text_of(bytes).map_err(invalid)?).map_err(invalid)?;
+        for (label, count) in dropped {
+            eprintln!("warning: {count} of the keys have {label}");
         }
         if lacks_values && !self.empty_values {
-            return Err(wrong(KEYS_ONLY.to_owned()));
+            return Err(invalid(KEYS_ONLY.to_owned()));
         }
         let client = connection.client(host).await?;
         try_extremes(&client, &pairs).await?;
-        let mut most_bytes = BATCH_BYTES;
-        let (mut done, mut revision, mut progress) = (0, None, Progress::every(host, TELL));
+        let mut max_bytes = BATCH_BYTES;
+        let (mut done, mut revision, mut progress) =
+            (0, None, Progress::every(host, REPORT_INTERVAL));
         while done < pairs.len() {
-            let batch = batch_of(&pairs[done..], most_bytes);
+            let batch = batch_of(&pairs[done..], max_bytes);
             match put(&client, batch).await {
                 Ok(at) => revision = Some(at),
                 // The node's limits are below the defaults.
                 Err(error)
                     if error.problem_kind() == Some(ProblemKind::TooLarge) && batch.len() > 1 =>
                 {
-                    most_bytes = batch.iter().map(weight).sum::<usize>() / 2;
+                    max_bytes = batch.iter().map(weight).sum::<usize>() / 2;
                     continue;
                 }
                 Err(error) => {
@@ -127,7 +128,7 @@ impl Import {
                 }
             }
             done += batch.len();
-            progress.tell(format_args!("imported {done} of {}", pairs.len()));
+            progress.report(format_args!("imported {done} of {}", pairs.len()));
         }
         match (connection.json, revision) {
             (true, _) => print_json(&serde_json::json!({"imported": done, "revision": revision}))?,
@@ -163,11 +164,11 @@ async fn try_extremes(client: &Client, pairs: &[Pair]) -> Result<(), Failure> {
 }
 
 /// Returns the leading pairs that fit in one transaction, which cannot contain duplicate keys.
-fn batch_of(pairs: &[Pair], most_bytes: usize) -> &[Pair] {
+fn batch_of(pairs: &[Pair], max_bytes: usize) -> &[Pair] {
     let (mut keys, mut bytes) = (BTreeSet::new(), 0);
     let fitting = pairs.iter().take(BATCH_KEYS).take_while(|pair| {
         bytes += weight(pair);
-        (keys.is_empty() || bytes <= most_bytes) && keys.insert(&pair.0)
+        (keys.is_empty() || bytes <= max_bytes) && keys.insert(&pair.0)
     });
     &pairs[..fitting.count()]
 }

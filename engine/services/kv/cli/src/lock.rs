@@ -17,7 +17,7 @@ use std::{ffi::OsString, time::Duration};
 /// The maximum time that one request waits for the lock.
 const TURN: Duration = Duration::from_secs(1);
 /// The interval for polling the child process.
-const LOOK: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The interval for polling the lock's key.
 const KEY_LOOK: Duration = Duration::from_millis(250);
 
@@ -47,14 +47,14 @@ fn parse_time(text: &str) -> Result<Duration, String> {
     seconds.or_else(|_| parse_duration(text))
 }
 
-fn lost(why: &str) -> Failure {
-    Failure::Incomplete(format!("lost the lock: {why}"))
+fn lost(reason: &str) -> Failure {
+    Failure::Incomplete(format!("lost the lock: {reason}"))
 }
 
 impl Lock {
     /// Returns the exit code.
     pub(super) async fn run(self, host: &Host, connection: &Connection) -> Result<u8, Failure> {
-        let (client, asked_at) = (connection.client(host).await?, host.now());
+        let (client, requested_at) = (connection.client(host).await?, host.now());
         let ttl = Time::Seconds(self.ttl.as_millis().div_ceil(1000) as u64);
         let granted = client.ask::<Grant>(&GrantRequest { ttl }).await?;
         let ttl = Duration::from_secs(granted.ttl);
@@ -63,10 +63,10 @@ impl Lock {
         };
         // Use a short timeout, so that an unresponsive node leaves time to try the others.
         let renewer = connection.client_within(host, ttl / 5).await?;
-        let renewing = keep_alive(host, &renewer, &lease, ttl, asked_at);
+        let renewing = keep_alive(host, &renewer, &lease, ttl, requested_at);
         let ended = match first(self.hold(host, &client, &lease), renewing).await {
             First::One(ended) => ended,
-            First::Other(why) => return Err(lost(why)),
+            First::Other(reason) => return Err(lost(reason)),
         };
         if let Ok(Err(error)) = host.timeout(ttl, renewer.ask::<Revoke>(&lease)).await
             && error.problem_kind() != Some(ProblemKind::NotFound)
@@ -83,15 +83,15 @@ impl Lock {
         lease: &LeaseRequest,
     ) -> Result<u8, Failure> {
         let mut stop = std::pin::pin!(stop_signal());
-        let held = match first(self.wait_for_turn(host, client, lease), &mut stop).await {
-            First::One(held) => held?,
+        let lock = match first(self.wait_for_turn(host, client, lease), &mut stop).await {
+            First::One(lock) => lock?,
             First::Other(signal) => {
                 return Err(Failure::Incomplete(format!(
                     "{signal} before the lock was acquired"
                 )));
             }
         };
-        match first(self.work(host, &held, stop), deletion(host, client, &held)).await {
+        match first(self.work(host, &lock, stop), deletion(host, client, &lock)).await {
             First::One(ended) => ended,
             First::Other(()) => Err(lost("its key was deleted, or its lease was revoked")),
         }
@@ -100,20 +100,20 @@ impl Lock {
     async fn work(
         &self,
         host: &Host,
-        held: &LockReply,
+        lock: &LockReply,
         mut stop: impl Future + Unpin,
     ) -> Result<u8, Failure> {
-        let key = String::from_utf8_lossy(&held.key.0).into_owned();
+        let key = String::from_utf8_lossy(&lock.key.0).into_owned();
         let Some((program, arguments)) = self.command.split_first() else {
             println!("{key}");
             stop.await;
             return Ok(0);
         };
-        let told = [
+        let variables = [
             ("HOLDFAST_LOCK_KEY", key),
-            ("HOLDFAST_LOCK_FENCE", held.fence.to_string()),
+            ("HOLDFAST_LOCK_FENCE", lock.fence.to_string()),
         ];
-        let mut child = Child::start(program, arguments, &told)
+        let mut child = Child::start(program, arguments, &variables)
             .map_err(|error| Failure::Incomplete(format!("{}: {error}", program.display())))?;
         let mut is_stopping = false;
         loop {
@@ -121,8 +121,8 @@ impl Lock {
                 return Ok(code);
             }
             if is_stopping {
-                host.sleep(LOOK).await;
-            } else if host.timeout(LOOK, &mut stop).await.is_ok() {
+                host.sleep(POLL_INTERVAL).await;
+            } else if host.timeout(POLL_INTERVAL, &mut stop).await.is_ok() {
                 is_stopping = true;
                 child.terminate()?;
             }
@@ -158,20 +158,20 @@ impl Lock {
                 Err(error)
                     if error.problem_kind() == Some(ProblemKind::WrongStatus)
                         && left.is_none_or(|left| left > TURN) => {}
-                answer => return Ok(answer?),
+                result => return Ok(result?),
             }
         }
     }
 }
 
 /// Completes when the lock's key is deleted.
-async fn deletion(host: &Host, client: &Client, held: &LockReply) {
+async fn deletion(host: &Host, client: &Client, lock: &LockReply) {
     loop {
         host.sleep(KEY_LOOK).await;
-        let found = client.get(&held.key.0, None, Consistency::Linearizable);
+        let found = client.get(&lock.key.0, None, Consistency::Linearizable);
         // If the read fails, rely on the lease to detect a lost lock.
         if let Ok(found) = found.await
-            && found.is_none_or(|found| found.pair.create_revision != held.fence)
+            && found.is_none_or(|found| found.pair.create_revision != lock.fence)
         {
             return;
         }
@@ -201,7 +201,7 @@ async fn keep_alive(
             Ok(Err(error)) if error.problem_kind() == Some(ProblemKind::NotFound) => {
                 return "its lease was revoked or has expired";
             }
-            Ok(Err(_)) if now.since(sent) < ttl => host.sleep(LOOK).await,
+            Ok(Err(_)) if now.since(sent) < ttl => host.sleep(POLL_INTERVAL).await,
             _ => return "its lease could not be renewed in time",
         }
     }

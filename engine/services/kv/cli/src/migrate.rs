@@ -1,6 +1,6 @@
 //! `engine kv migrate`: copies a running etcd, which it reads through the JSON gateway.
 
-use super::TELL;
+use super::REPORT_INTERVAL;
 use clap::Args;
 use holdfast_api::{
     TlsConnector, Typed,
@@ -155,7 +155,7 @@ impl Target {
         for (index, kv) in keys.iter().enumerate() {
             if bytes >= BATCH_BYTES && kv.mod_revision as u64 > request.revision {
                 self.import(std::mem::take(&mut request)).await?;
-                progress.tell(format_args!("copied {index} of {} keys", keys.len()));
+                progress.report(format_args!("copied {index} of {} keys", keys.len()));
                 bytes = 0;
             }
             request.keys.push(kv.into());
@@ -236,7 +236,9 @@ impl Migrate {
         target
             .set_leases(leases.keys().map(|id| (*id, INTERIM_TTL)))
             .await?;
-        target.add_keys(&keys, Progress::every(host, TELL)).await?;
+        target
+            .add_keys(&keys, Progress::every(host, REPORT_INTERVAL))
+            .await?;
         let mut last = ImportRequest::default();
         last.revision = last_revision as u64 + self.skip_revisions;
         target.import(last).await?;

@@ -93,7 +93,7 @@ impl Record<'_> {
         {
             return Err("namespaces are not supported: export each one separately and use its name as a key prefix".to_owned());
         }
-        for (field, what) in [
+        for (field, label) in [
             (self.flags, "flags, which are not imported"),
             (
                 self.lease,
@@ -101,7 +101,7 @@ impl Record<'_> {
             ),
         ] {
             if field.is_some_and(|json| !["0", "null"].contains(&json.get())) {
-                *parsed.dropped.entry(what).or_default() += 1;
+                *parsed.dropped.entry(label).or_default() += 1;
             }
         }
         let decoded = |name: &str, text: &str| {
@@ -164,10 +164,10 @@ pub fn parse(text: &str) -> Result<Parsed, String> {
             };
             added
                 .and_then(|record| record.add_to(&mut parsed))
-                .map_err(|why| {
+                .map_err(|reason| {
                     let before = &text[..json.as_ptr().addr() - text.as_ptr().addr()];
-                    let why = why.split(" at line ").next().unwrap_or_default();
-                    format!("line {}: {why}", before.matches('\n').count() + 1)
+                    let reason = reason.split(" at line ").next().unwrap_or_default();
+                    format!("line {}: {reason}", before.matches('\n').count() + 1)
                 })?;
         }
     }

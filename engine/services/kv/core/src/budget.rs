@@ -51,18 +51,18 @@ impl Budget {
     }
 
     /// Charges for scanning one key of a range.
-    pub fn look(&mut self) -> Result<(), KvError> {
+    pub fn charge_scan(&mut self) -> Result<(), KvError> {
         self.keys = self.keys.checked_sub(1).ok_or(KvError::TooManyKeys)?;
         Ok(())
     }
 
     /// Charges for adding a pair to the outcome.
-    pub fn tell(&mut self, pair: &KeyValue) -> Result<(), KvError> {
+    pub fn charge_pair(&mut self, pair: &KeyValue) -> Result<(), KvError> {
         self.spend(pair.key.len() + pair.value.len())
     }
 
     /// Charges for an etcd pair whose key and value total `bytes`.
-    pub fn tell_message(&mut self, bytes: usize) -> Result<(), KvError> {
+    pub fn charge_message(&mut self, bytes: usize) -> Result<(), KvError> {
         self.spend(bytes + self.overhead as usize)
     }
 

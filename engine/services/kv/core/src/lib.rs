@@ -5,6 +5,7 @@
 #[doc(hidden)]
 pub mod budget;
 mod command;
+mod compat;
 #[doc(hidden)]
 pub mod etcd;
 pub mod model;
@@ -20,10 +21,10 @@ pub use command::{
 };
 pub use mutant::{EtcdMutant, Mutant};
 pub use range::KeyRange;
-pub use snapshot::SnapshotPieces;
+pub use snapshot::SnapshotChunks;
 #[doc(hidden)]
 pub use store::{Card, Change, Leases, TOO_MUCH};
 pub use store::{
-    DEFAULT_MEMORY_BYTES, Event, Events, KeyValue, Kv, MAX_COUNTED, MAX_TXN_ANSWER_BYTES,
+    DEFAULT_MEMORY_BYTES, Event, Events, KeyValue, Kv, MAX_COUNTED, MAX_TXN_RESPONSE_BYTES,
     RangeLimits, RangeResult, Size, VERSION_BYTES,
 };

@@ -74,12 +74,12 @@ impl Model {
                 revision: self.revision(),
             })
         } else {
-            self.kept(revision)?;
+            self.check_retained(revision)?;
             Ok(&self.history[revision as usize])
         }
     }
 
-    fn kept(&self, revision: u64) -> Result<(), KvError> {
+    fn check_retained(&self, revision: u64) -> Result<(), KvError> {
         match revision < self.compacted {
             true => Err(KvError::Compacted {
                 asked: revision,
@@ -91,10 +91,12 @@ impl Model {
 
     /// Returns the events in a range from a revision onward.
     pub fn events(&self, range: &KeyRange, from: u64) -> Result<Vec<(u64, Vec<Event>)>, KvError> {
-        self.kept(from)?;
+        self.check_retained(from)?;
         let revisions = from..=self.revision();
-        let told = revisions.map(|revision| (revision, self.events_at(range, revision)));
-        Ok(told.filter(|(_, events)| !events.is_empty()).collect())
+        let by_revision = revisions.map(|revision| (revision, self.events_at(range, revision)));
+        Ok(by_revision
+            .filter(|(_, events)| !events.is_empty())
+            .collect())
     }
 
     /// Executes or rejects a command.

@@ -29,11 +29,11 @@ const PLAIN: u8 = 1;
 const WITH_METADATA: u8 = 2;
 const IN_FILES: u8 = 3;
 /// The size at which a chunk ends.
-const PIECE_BYTES: usize = 256 << 10;
+const CHUNK_BYTES: usize = 256 << 10;
 
 /// An iterator over the chunks of a store's snapshot.
 #[derive(Debug)]
-pub struct SnapshotPieces {
+pub struct SnapshotChunks {
     kv: Kv,
     /// The first revision of the next chunk: 0 for the first chunk, and `None` after the last.
     next: Option<u64>,
@@ -41,42 +41,42 @@ pub struct SnapshotPieces {
 
 impl Kv {
     /// Returns this store's snapshot as lazily encoded chunks.
-    pub fn snapshot_pieces(&self) -> SnapshotPieces {
-        SnapshotPieces {
+    pub fn snapshot_chunks(&self) -> SnapshotChunks {
+        SnapshotChunks {
             kv: self.clone(),
             next: Some(0),
         }
     }
 }
 
-impl Iterator for SnapshotPieces {
+impl Iterator for SnapshotChunks {
     type Item = Vec<u8>;
 
     fn next(&mut self) -> Option<Vec<u8>> {
-        let made;
-        (made, self.next) = piece(&self.kv, self.next?, PIECE_BYTES);
-        Some(made)
+        let encoded;
+        (encoded, self.next) = encode_chunk(&self.kv, self.next?, CHUNK_BYTES);
+        Some(encoded)
     }
 }
 
 /// Encodes about `bytes` of a snapshot from a revision onward; 0 means the start. Also returns the next chunk's
 /// revision.
-pub fn piece(kv: &Kv, from: u64, bytes: usize) -> (Vec<u8>, Option<u64>) {
-    let mut piece = Vec::new();
+pub fn encode_chunk(kv: &Kv, from: u64, bytes: usize) -> (Vec<u8>, Option<u64>) {
+    let mut chunk = Vec::new();
     if from == 0 {
-        piece.push(if kv.metadata.is_used {
+        chunk.push(if kv.metadata.is_used {
             WITH_METADATA
         } else {
             PLAIN
         });
-        piece.extend(kv.revision().to_le_bytes());
-        piece.extend(kv.swept_revision().to_le_bytes());
+        chunk.extend(kv.revision().to_le_bytes());
+        chunk.extend(kv.swept_revision().to_le_bytes());
         if kv.metadata.is_used {
-            put_part(&mut piece, |part| encode(&kv.metadata, part));
+            put_part(&mut chunk, |part| encode(&kv.metadata, part));
         }
     }
     for (at, changes) in kv.changes_from(from) {
-        put_part(&mut piece, |part| {
+        put_part(&mut chunk, |part| {
             encode(&(at, &changes[..]), part);
             let leases = changes.iter().flat_map(|change| &change.stored);
             let leases = leases.map(|stored| stored.lease);
@@ -84,12 +84,12 @@ pub fn piece(kv: &Kv, from: u64, bytes: usize) -> (Vec<u8>, Option<u64>) {
                 encode(&leases.collect::<Vec<_>>(), part);
             }
         });
-        if piece.len() >= bytes {
-            return (piece, Some(at + 1));
+        if chunk.len() >= bytes {
+            return (chunk, Some(at + 1));
         }
     }
-    piece.extend(0_u64.to_le_bytes());
-    (piece, None)
+    chunk.extend(0_u64.to_le_bytes());
+    (chunk, None)
 }
 
 /// Encodes the local snapshot of a file-backed store, which `saved` describes.
@@ -104,18 +104,18 @@ fn encode(value: &impl serde::Serialize, out: &mut Vec<u8>) {
 }
 
 /// Writes a length-prefixed part.
-fn put_part(piece: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
-    let begin = piece.len() + 8;
-    piece.resize(begin, 0);
-    write(piece);
-    let length = (piece.len() - begin) as u64;
-    piece[begin - 8..begin].copy_from_slice(&length.to_le_bytes());
+fn put_part(chunk: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
+    let begin = chunk.len() + 8;
+    chunk.resize(begin, 0);
+    write(chunk);
+    let length = (chunk.len() - begin) as u64;
+    chunk[begin - 8..begin].copy_from_slice(&length.to_le_bytes());
 }
 
 fn take_part(source: &mut dyn Read) -> Result<Vec<u8>, CorruptSnapshot> {
     let len = u64::from_le_bytes(take(source)?);
     // The length is untrusted, so limit the preallocation.
-    let mut bytes = Vec::with_capacity(PIECE_BYTES.min(len as usize));
+    let mut bytes = Vec::with_capacity(CHUNK_BYTES.min(len as usize));
     match source.take(len).read_to_end(&mut bytes) {
         Ok(read) if read as u64 == len => Ok(bytes),
         Ok(_) => Err(corrupt("unexpected end of data")),
@@ -135,8 +135,8 @@ fn decode_changes(part: &[u8], kv: &Kv) -> postcard::Result<(u64, Vec<Change>)> 
 }
 
 pub fn write(kv: &Kv, sink: &mut dyn Write) -> io::Result<()> {
-    kv.snapshot_pieces()
-        .try_for_each(|piece| sink.write_all(&piece))
+    kv.snapshot_chunks()
+        .try_for_each(|chunk| sink.write_all(&chunk))
 }
 
 /// Reads a snapshot into memory. The store gets the settings and the planted bugs of `template`.
@@ -147,23 +147,23 @@ pub fn read(source: &mut dyn Read, template: &Kv) -> Result<Kv, CorruptSnapshot>
     Ok(kv)
 }
 
-/// Reads the snapshot at log index `index`, which may reference files in `folder`. Data that does not fit in memory
+/// Reads the snapshot at log index `index`, which may reference files in `directory`. Data that does not fit in memory
 /// spills to new files there.
 pub fn read_with_files(
     source: &mut dyn SnapshotSource,
     template: &Kv,
-    folder: &Path,
+    directory: &Path,
     index: u64,
 ) -> Result<Kv, ReadError> {
     let [version] = take(source)?;
     if version == IN_FILES {
-        return template.open_saved(&take_part(source)?, source.disk(), folder);
+        return template.open_saved(&take_part(source)?, source.disk(), directory);
     }
     let (mut kv, mut last) = (read_head(source, version, template)?, 1);
     while read_revision(source, &mut kv, &mut last)? {
-        kv.make_room(source.disk(), folder, (last, index))?;
+        kv.make_room(source.disk(), directory, (last, index))?;
     }
-    kv.make_room(source.disk(), folder, (kv.revision(), index))?;
+    kv.make_room(source.disk(), directory, (kv.revision(), index))?;
     Ok(kv)
 }
 
@@ -241,6 +241,6 @@ fn take<const N: usize>(source: &mut dyn Read) -> Result<[u8; N], CorruptSnapsho
     Ok(bytes)
 }
 
-pub fn corrupt(what: impl Display) -> CorruptSnapshot {
-    CorruptSnapshot(format!("key-value store: {what}"))
+pub fn corrupt(message: impl Display) -> CorruptSnapshot {
+    CorruptSnapshot(format!("key-value store: {message}"))
 }

@@ -24,7 +24,7 @@ use crate::{
 };
 use bytes::Bytes;
 use events::Lent;
-use files::{Older, Room};
+use files::{MemoryBudget, Older};
 use holdfast_planted::planted;
 use holdfast_replica::{
     Command, CorruptSnapshot, ReadError, SnapshotSource, StateFiles, StateMachine,
@@ -37,7 +37,7 @@ use version::{Facts, Pair, Replaced};
 
 /// The maximum bytes of keys and values returned by one range read in a transaction, whose result is part of the
 /// replicated outcome. A larger result is truncated and marked as such.
-pub const MAX_TXN_ANSWER_BYTES: usize = 1 << 20;
+pub const MAX_TXN_RESPONSE_BYTES: usize = 1 << 20;
 
 /// The count at which a truncated range read stops counting keys.
 pub const MAX_COUNTED: u64 = 10_000;
@@ -136,7 +136,7 @@ pub struct Kv {
     fresh_bytes: u64,
     older: Option<Older>,
     /// The memory limit, if any.
-    room: Option<Arc<Room>>,
+    memory_budget: Option<Arc<MemoryBudget>>,
     lent: Lent,
     #[doc(hidden)]
     pub metadata: Metadata,
@@ -165,7 +165,7 @@ impl Default for Kv {
             memory: Memory::default(),
             fresh_bytes: 0,
             older: None,
-            room: None,
+            memory_budget: None,
             lent: Lent::default(),
             metadata: Metadata::default(),
             mutant: None,
@@ -249,7 +249,7 @@ impl Kv {
             {
                 break;
             }
-            budget.look()?;
+            budget.charge_scan()?;
             let Some(pair) = pair else {
                 continue;
             };
@@ -258,7 +258,7 @@ impl Kv {
             let has_room = result.pairs.is_empty() || bytes <= limits.bytes;
             if !result.more && has_room && result.pairs.len() < limits.keys {
                 let pair = self.key_value(pair);
-                budget.tell(&pair)?;
+                budget.charge_pair(&pair)?;
                 result.pairs.push(pair);
             } else {
                 result.more = true;
@@ -343,7 +343,7 @@ impl Kv {
             Step::Range(read) => {
                 let limits = RangeLimits {
                     keys: usize::try_from(read.limit).unwrap_or(usize::MAX),
-                    bytes: MAX_TXN_ANSWER_BYTES,
+                    bytes: MAX_TXN_RESPONSE_BYTES,
                 };
                 // The index already reflects this transaction's earlier steps.
                 let (revision, budget) = (batch.revision, &mut batch.budget);
@@ -359,13 +359,13 @@ impl Kv {
             (facts.create_revision, pair.modified, facts.version)
         });
         let ordering = match &compare.with {
-            CompareWith::CreateRevision(given) => create.cmp(given),
-            CompareWith::ModRevision(given) => modified.cmp(given),
-            CompareWith::Version(given) => version.cmp(given),
-            CompareWith::Value(given) => match present {
-                Some(pair) => self.value_of(&pair).cmp(given),
+            CompareWith::CreateRevision(operand) => create.cmp(operand),
+            CompareWith::ModRevision(operand) => modified.cmp(operand),
+            CompareWith::Version(operand) => version.cmp(operand),
+            CompareWith::Value(operand) => match present {
+                Some(pair) => self.value_of(&pair).cmp(operand),
                 None if planted!(self.mutant, MissingNeverDiffers) => return false,
-                None if given.is_empty() && planted!(self.mutant, MissingIsEmpty) => {
+                None if operand.is_empty() && planted!(self.mutant, MissingIsEmpty) => {
                     Ordering::Equal
                 }
                 // A missing value satisfies only a not-equal comparison.
@@ -386,7 +386,7 @@ impl Kv {
             false => None,
         };
         if let Some(previous) = &previous {
-            batch.budget.tell(previous)?;
+            batch.budget.charge_pair(previous)?;
         }
         self.set(&put.key, put.value.clone(), 0, batch);
         Ok(previous)
@@ -394,7 +394,7 @@ impl Kv {
 
     /// Creates a key's next version.
     fn set(&mut self, key: &[u8], value: Bytes, lease: i64, batch: &mut Batch) {
-        let change = self.record(key, batch.revision, Look::Everywhere, |old| {
+        let change = self.record(key, batch.revision, SearchScope::Everywhere, |old| {
             Some(Stored {
                 value,
                 create_revision: old.map_or(batch.revision, |old| old.create_revision),
@@ -406,8 +406,8 @@ impl Kv {
     }
 
     /// Deletes a key that exists.
-    fn remove(&mut self, key: &[u8], look: Look, batch: &mut Batch) {
-        let change = self.record(key, batch.revision, look, |_| None);
+    fn remove(&mut self, key: &[u8], scope: SearchScope, batch: &mut Batch) {
+        let change = self.record(key, batch.revision, scope, |_| None);
         batch.changes.push(change);
     }
 
@@ -417,7 +417,7 @@ impl Kv {
         &mut self,
         key: &[u8],
         revision: u64,
-        look: Look,
+        scope: SearchScope,
         make: impl FnOnce(Option<Facts>) -> Option<Stored>,
     ) -> Change {
         let (key, old, stored) = match self.memory.keys.get_key_value_mut(key) {
@@ -428,13 +428,13 @@ impl Kv {
                 (key.clone(), old, stored)
             }
             None => {
-                let old = match (look, &self.older) {
-                    (Look::Found(modified, facts), _) => Some((modified, facts)),
-                    (Look::Everywhere, Some(older)) => {
+                let old = match (scope, &self.older) {
+                    (SearchScope::Found(modified, facts), _) => Some((modified, facts)),
+                    (SearchScope::Everywhere, Some(older)) => {
                         let old = older.find(key, NOW);
                         old.and_then(|old| Some((old.modified, old.facts?)))
                     }
-                    (Look::Everywhere | Look::InMemory, _) => None,
+                    (SearchScope::Everywhere | SearchScope::InMemory, _) => None,
                 };
                 let (key, stored) = (Bytes::copy_from_slice(key), make(old.map(|old| old.1)));
                 let index = Index::new(revision, stored.clone());
@@ -463,20 +463,20 @@ impl Kv {
         let mut doomed = Vec::new();
         let mut previous = Vec::new();
         for pair in self.walk(&delete.keys, NOW) {
-            batch.budget.look()?;
+            batch.budget.charge_scan()?;
             let Some(pair) = pair else {
                 continue;
             };
             batch.budget.delete(&pair.key)?;
-            doomed.push((pair.key.clone().into_owned(), Look::at(&pair)));
+            doomed.push((pair.key.clone().into_owned(), SearchScope::at(&pair)));
             if delete.return_previous {
                 let pair = self.key_value(pair);
-                batch.budget.tell(&pair)?;
+                batch.budget.charge_pair(&pair)?;
                 previous.push(pair);
             }
         }
-        for (key, look) in &doomed {
-            self.remove(key, *look, batch);
+        for (key, scope) in &doomed {
+            self.remove(key, *scope, batch);
         }
         Ok((doomed.len() as u64, previous))
     }
@@ -512,7 +512,7 @@ impl Kv {
         Kv {
             revision,
             compact_revision,
-            room: self.room.clone(),
+            memory_budget: self.memory_budget.clone(),
             mutant: self.mutant,
             etcd_mutant: self.etcd_mutant,
             ..Kv::default()
@@ -529,11 +529,11 @@ impl Kv {
         let record = |change: Change| {
             // A snapshot contains no version that was superseded at or before its compaction revision.
             let is_first = is_swept || change.stored.as_ref().is_some_and(|new| new.version == 1);
-            let look = match is_first {
-                true => Look::InMemory,
-                false => Look::Everywhere,
+            let scope = match is_first {
+                true => SearchScope::InMemory,
+                false => SearchScope::Everywhere,
             };
-            self.record(&change.key, at, look, |_| change.stored)
+            self.record(&change.key, at, scope, |_| change.stored)
         };
         let changes = changes.into_iter().map(record).collect();
         self.memory.changes.insert(at, changes);
@@ -542,16 +542,16 @@ impl Kv {
 
 /// The layers to search for the version that a change replaces.
 #[derive(Clone, Copy)]
-enum Look {
+enum SearchScope {
     InMemory,
     Everywhere,
     /// The version was just read: its revision and attributes.
     Found(u64, Facts),
 }
 
-impl Look {
-    fn at(pair: &Pair<'_>) -> Look {
-        Look::Found(pair.modified, pair.facts)
+impl SearchScope {
+    fn at(pair: &Pair<'_>) -> SearchScope {
+        SearchScope::Found(pair.modified, pair.facts)
     }
 }
 
@@ -607,10 +607,10 @@ impl StateMachine for Kv {
     fn read_with_files(
         &self,
         source: &mut dyn SnapshotSource,
-        folder: &Path,
+        directory: &Path,
         index: u64,
     ) -> Result<Self, ReadError> {
-        crate::snapshot::read_with_files(source, self, folder, index)
+        crate::snapshot::read_with_files(source, self, directory, index)
     }
 
     fn files(&self) -> Option<&dyn StateFiles> {

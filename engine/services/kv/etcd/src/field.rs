@@ -50,9 +50,9 @@ pub trait Item: Json + Default {
         from: &mut impl Buf,
         depth: DecodeContext,
     ) -> Taken {
-        let mut one = Self::default();
-        one.take(wire, from, depth)?;
-        all.push(one);
+        let mut item = Self::default();
+        item.take(wire, from, depth)?;
+        all.push(item);
         Ok(())
     }
 }
@@ -139,13 +139,13 @@ impl<T: Item> Field for Option<T> {
     }
 
     fn write(&self, tag: u32, out: &mut impl BufMut) {
-        if let Some(one) = self {
-            one.put(tag, out);
+        if let Some(item) = self {
+            item.put(tag, out);
         }
     }
 
     fn written_len(&self, tag: u32) -> usize {
-        self.as_ref().map_or(0, |one| one.size(tag))
+        self.as_ref().map_or(0, |item| item.size(tag))
     }
 
     fn read(&mut self, wire: WireType, from: &mut impl Buf, depth: DecodeContext) -> Taken {
@@ -159,11 +159,11 @@ impl<T: Item> Field for Vec<T> {
     }
 
     fn write(&self, tag: u32, out: &mut impl BufMut) {
-        self.iter().for_each(|one| one.put(tag, out));
+        self.iter().for_each(|item| item.put(tag, out));
     }
 
     fn written_len(&self, tag: u32) -> usize {
-        self.iter().map(|one| one.size(tag)).sum()
+        self.iter().map(|item| item.size(tag)).sum()
     }
 
     fn read(&mut self, wire: WireType, from: &mut impl Buf, depth: DecodeContext) -> Taken {
@@ -413,7 +413,7 @@ macro_rules! messages {
                 for (name, value) in members.iter().filter(|(_, value)| !value.is_null()) {
                     $(if $crate::field::names(name, [$($json,)? stringify!($field)][0]) {
                         let read = $crate::Json::from_json(value);
-                        message.$field = read.map_err(|why| format!("{name}: {why}"))?;
+                        message.$field = read.map_err(|reason| format!("{name}: {reason}"))?;
                     })*
                 }
                 Ok(message)

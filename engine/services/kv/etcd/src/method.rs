@@ -35,8 +35,8 @@ fn from_json<Q: Message + Json>(request: &Value) -> Result<Bytes, String> {
     Ok(Q::from_json(request)?.encode_to_vec().into())
 }
 
-fn to_json<A: Message + Json + Default>(answer: Bytes) -> Option<Value> {
-    Some(A::decode(answer).ok()?.to_json())
+fn to_json<A: Message + Json + Default>(response: Bytes) -> Option<Value> {
+    Some(A::decode(response).ok()?.to_json())
 }
 
 macro_rules! methods {

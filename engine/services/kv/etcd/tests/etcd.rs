@@ -37,13 +37,13 @@ fn json_is_read_in_each_spelling() {
         let request = RangeRequest::from_json(spelled).expect("it is a request");
         assert_eq!(request.to_json(), written);
     }
-    let wrong = json!({"success": [{"request_put": {"key": "a b"}}]});
-    let told = TxnRequest::from_json(&wrong).expect_err("no base64");
-    assert_eq!(told, "success: request_put: key: expected base64");
+    let invalid = json!({"success": [{"request_put": {"key": "a b"}}]});
+    let error = TxnRequest::from_json(&invalid).expect_err("no base64");
+    assert_eq!(error, "success: request_put: key: expected base64");
 }
 
 #[test]
-fn deep_transactions_are_refused() {
+fn deep_transactions_are_rejected() {
     let mut txn = TxnRequest::default();
     for _ in 0..60 {
         txn = TxnRequest {
@@ -55,7 +55,7 @@ fn deep_transactions_are_refused() {
 }
 
 #[test]
-fn any_bytes_are_refused_or_survive_both_forms() {
+fn any_bytes_are_rejected_or_survive_both_forms() {
     let (mut rng, mut decoded) = (ChaCha8Rng::seed_from_u64(1), 0);
     for _ in 0..100_000 {
         let byte = |_| {

@@ -72,8 +72,8 @@ impl<'a> Reader<'a> {
         event
     }
 
-    fn fault(&self, why: &str) -> String {
-        format!("{}:{}: {why}", self.file, self.line)
+    fn fault(&self, reason: &str) -> String {
+        format!("{}:{}: {reason}", self.file, self.line)
     }
 
     /// Parses the top-level keys, or those of a section whose flags begin with `prefix`.

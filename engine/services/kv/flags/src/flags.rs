@@ -6,13 +6,15 @@ use super::{
 };
 use std::{collections::BTreeMap, time::Duration};
 
+pub use crate::compat::flags_aliases::*;
+
 const PREFIX: &str = "ETCD_";
 /// Variables set by container images and wrappers that are not flags, without the prefix.
 const FOREIGN: [&str; 3] = ["VERSION", "UNSUPPORTED_ARCH", "CONF_FILE"];
 
 /// A parsed command line.
 #[derive(Debug)]
-pub enum Asked {
+pub enum Invocation {
     /// `--help`
     Help,
     /// `--version`
@@ -38,9 +40,9 @@ struct Value {
     origin: String,
 }
 
-impl Asked {
+impl Invocation {
     /// Parses the command's arguments and the environment variables.
-    pub fn read(words: &[String], variables: &[(String, String)]) -> Result<Asked, String> {
+    pub fn read(words: &[String], variables: &[(String, String)]) -> Result<Invocation, String> {
         let (mut flags, mut words) = (Flags::default(), words.iter());
         while let Some(word) = words.next() {
             if word == "--" {
@@ -54,9 +56,9 @@ impl Asked {
                 None => (bare, None),
             };
             let flag = match name {
-                "h" | "help" => return Ok(Asked::Help),
+                "h" | "help" => return Ok(Invocation::Help),
                 "version" if value.and_then(switch) == Some(false) => continue,
-                "version" => return Ok(Asked::Version),
+                "version" => return Ok(Invocation::Version),
                 _ => Flag::named(name).ok_or_else(|| {
                     format!(
                         "flag provided but not defined: --{name}{}",
@@ -76,7 +78,7 @@ impl Asked {
         for (name, value) in variables {
             flags.set_variable(name, value)?;
         }
-        Ok(Asked::Run(flags))
+        Ok(Invocation::Run(flags))
     }
 }
 
@@ -87,7 +89,7 @@ impl Flags {
         let mut flags = match self.text("config-file") {
             None => self.clone(),
             Some(path) => {
-                let text = read(path).map_err(|why| format!("{path}: {why}"))?;
+                let text = read(path).map_err(|reason| format!("{path}: {reason}"))?;
                 let mut flags = file::parse(&text, path)?;
                 let others = self.values.iter();
                 let others = others.filter(|(name, _)| **name != "config-file");
@@ -104,7 +106,7 @@ impl Flags {
         };
         flags.expand_feature_gates()?;
         let errors: Vec<String> = flags
-            .given()
+            .specified()
             .filter_map(|(flag, value)| match flag.class {
                 Class::Refused { unless, reason } if !["", unless].contains(&&value.text[..]) => {
                     Some(format!("{} is not supported: {reason}", value.origin))
@@ -127,8 +129,8 @@ impl Flags {
                 .find(|(known, _)| *known == name.trim());
             let Some(flag) = known.and_then(|(_, flag)| Flag::named(flag)) else {
                 let names = FEATURE_GATES.map(|(name, _)| name).join(", ");
-                let why = format!("unknown feature gate `{name}` (available: {names})");
-                return Err(self.fault("feature-gates", &why));
+                let reason = format!("unknown feature gate `{name}` (available: {names})");
+                return Err(self.fault("feature-gates", &reason));
             };
             self.set(flag, value.trim(), format!("feature gate {name}"))?;
         }
@@ -137,7 +139,7 @@ impl Flags {
 
     /// Returns the names of the given flags that are ignored.
     pub fn idle(&self) -> Vec<&'static str> {
-        let flags = self.given().map(|(flag, _)| flag);
+        let flags = self.specified().map(|(flag, _)| flag);
         let idle = flags.filter(|flag| matches!(flag.class, Class::Idle(_)));
         idle.map(|flag| flag.name).collect()
     }
@@ -181,10 +183,10 @@ impl Flags {
     }
 
     /// Formats an error about a flag's value, including where it was set.
-    pub fn fault(&self, name: &str, why: &str) -> String {
+    pub fn fault(&self, name: &str, reason: &str) -> String {
         match self.values.get(name) {
-            Some(Value { text, origin }) => format!("{origin} is `{text}`: {why}"),
-            None => format!("--{name}: {why}"),
+            Some(Value { text, origin }) => format!("{origin} is `{text}`: {reason}"),
+            None => format!("--{name}: {reason}"),
         }
     }
 
@@ -204,7 +206,8 @@ impl Flags {
                 None => Err("a duration such as 500ms, 10s or 1h30m"),
             },
         };
-        let text = checked.map_err(|wanted| format!("{origin} is `{text}`: expected {wanted}"))?;
+        let text =
+            checked.map_err(|expected| format!("{origin} is `{text}`: expected {expected}"))?;
         self.values.insert(flag.name, Value { text, origin });
         Ok(())
     }
@@ -214,7 +217,7 @@ impl Flags {
         self.values.contains_key(flag.name)
     }
 
-    fn given(&self) -> impl Iterator<Item = (&'static Flag, &Value)> {
+    fn specified(&self) -> impl Iterator<Item = (&'static Flag, &Value)> {
         let values = self.values.iter();
         values.filter_map(|(name, value)| Some((Flag::named(name)?, value)))
     }

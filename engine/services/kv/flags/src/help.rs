@@ -56,7 +56,7 @@ pub fn help() -> String {
 /// Lists the flags that have a reason, with each reason below its flags.
 fn by_reason(reason: fn(Class) -> Option<&'static str>) -> String {
     let mut text = String::new();
-    for group in FLAGS.chunk_by(|one, other| reason(one.class) == reason(other.class)) {
+    for group in FLAGS.chunk_by(|left, other| reason(left.class) == reason(other.class)) {
         if let Some(reason) = reason(group[0].class) {
             text.extend(group.iter().map(|flag| format!("  --{}\n", flag.name)));
             text += &wrapped(reason, "        ");

@@ -2,6 +2,7 @@
 //! Errors are messages that name the flag, variable or line. The hidden modules are for the node, which builds its
 //! configuration from them.
 
+mod compat;
 #[doc(hidden)]
 pub mod file;
 pub mod flags;
@@ -11,5 +12,6 @@ pub mod table;
 #[doc(hidden)]
 pub mod urls;
 
-pub use flags::{Asked, Flags};
+pub use compat::*;
+pub use flags::{Flags, Invocation};
 pub use help::{help, version};

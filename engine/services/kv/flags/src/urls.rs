@@ -33,7 +33,7 @@ impl Url {
     pub fn all(flags: &Flags, name: &str) -> Result<Vec<Url>, String> {
         let mut urls = Vec::new();
         for text in flags.list(name) {
-            let url = Url::parse(text).map_err(|why| flags.fault(name, &why))?;
+            let url = Url::parse(text).map_err(|reason| flags.fault(name, &reason))?;
             if !urls.contains(&url) {
                 urls.push(url);
             }
@@ -70,12 +70,12 @@ impl Listening {
         let urls = Url::all(flags, name)?;
         let is_secure = urls.iter().any(|url| url.is_secure);
         if urls.iter().any(|url| url.is_secure != is_secure) {
-            let why = "http and https cannot be mixed: these URLs share one TLS configuration";
-            return Err(flags.fault(name, why));
+            let reason = "http and https cannot be mixed: these URLs share one TLS configuration";
+            return Err(flags.fault(name, reason));
         }
         let mut sockets = Vec::new();
         for url in urls {
-            let socket = url.socket().map_err(|why| flags.fault(name, &why))?;
+            let socket = url.socket().map_err(|reason| flags.fault(name, &reason))?;
             if !sockets.contains(&socket) {
                 sockets.push(socket);
             }

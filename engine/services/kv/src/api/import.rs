@@ -104,7 +104,7 @@ operations! {
             Reply::json::<ImportReply>("The keys are stored. Repeating the request changes nothing."),
         )
         .taking(&[])
-        .refusing(&[&[P::NotFound, P::QuotaReached, P::WrongStatus, P::OutcomeUnknown], COMMAND])
+        .with_errors(&[&[P::NotFound, P::QuotaReached, P::WrongStatus, P::OutcomeUnknown], COMMAND])
         .with_body::<Self>("The keys and leases.");
 }
 

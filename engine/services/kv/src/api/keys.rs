@@ -38,7 +38,7 @@ impl KvApi {
         let tag = found
             .as_ref()
             .map(|pair| EntityTag::of_version(pair.mod_revision));
-        let verdict = conditions.judge(tag.as_ref());
+        let verdict = conditions.evaluate(tag.as_ref());
         if verdict == Verdict::Failed {
             return Err(precondition_failed().with("revision", revision));
         }
@@ -80,7 +80,7 @@ impl KvApi {
             _ if let Some(lease) = lease => {
                 Box::pin(self.put_leased(&call, session, (put, lease), &compare)).await?
             }
-            true => match self.carry_out(session, &KvCommand::Put(put)).await? {
+            true => match self.execute(session, &KvCommand::Put(put)).await? {
                 KvOutcome::Put { revision, previous } => (revision, previous),
                 other => return Err(unexpected(&other)),
             },
@@ -109,7 +109,7 @@ impl KvApi {
             return_previous,
         };
         let (revision, deleted, previous) = match compare.is_empty() {
-            true => match self.carry_out(session, &KvCommand::Delete(delete)).await? {
+            true => match self.execute(session, &KvCommand::Delete(delete)).await? {
                 KvOutcome::Delete {
                     revision,
                     deleted,
@@ -150,7 +150,7 @@ impl KvApi {
             success: vec![step],
             failure: Vec::new(),
         });
-        let (revision, succeeded, mut steps) = match self.carry_out(session, &command).await? {
+        let (revision, succeeded, mut steps) = match self.execute(session, &command).await? {
             KvOutcome::Txn {
                 revision,
                 succeeded,
@@ -166,7 +166,7 @@ impl KvApi {
     }
 
     /// Replicates a command and returns its outcome, or an error if the store rejected it.
-    pub(super) async fn carry_out(
+    pub(super) async fn execute(
         &self,
         session: Option<Session>,
         command: &KvCommand,
@@ -212,7 +212,7 @@ pub(super) fn precondition_failed() -> Problem {
 /// Converts `If-Match` and `If-None-Match` into transaction conditions. A key's entity tag is its last modified
 /// revision; a missing key has revision 0.
 fn conditions(headers: &HeaderMap, key: &Bytes) -> Result<Vec<Compare>, Problem> {
-    let asked = Conditions::of(headers)?;
+    let conditions = Conditions::of(headers)?;
     let compare = |comparison, revision| Compare {
         key: key.clone(),
         comparison,
@@ -226,7 +226,7 @@ fn conditions(headers: &HeaderMap, key: &Bytes) -> Result<Vec<Compare>, Problem>
             .collect::<BTreeSet<u64>>()
     };
     let mut all = Vec::new();
-    match &asked.if_match {
+    match &conditions.if_match {
         None => {}
         Some(Tags::Any) => all.push(compare(Comparison::Greater, 0)),
         Some(Tags::These(tags)) => {
@@ -239,7 +239,7 @@ fn conditions(headers: &HeaderMap, key: &Bytes) -> Result<Vec<Compare>, Problem>
             }
         }
     }
-    match asked.if_none_match {
+    match conditions.if_none_match {
         None => {}
         Some(Tags::Any) => all.push(compare(Comparison::Equal, 0)),
         Some(Tags::These(mut tags)) => {

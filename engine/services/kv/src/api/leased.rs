@@ -11,7 +11,7 @@ use crate::{
         check::Op,
         order::{Action, Applied, Order, read},
         serve::{Caller, gateway::etcd},
-        users::Who,
+        users::Principal,
     },
 };
 use holdfast_api::{Problem, table::Call};
@@ -68,11 +68,15 @@ impl KvApi {
                 success: vec![put.into()],
                 failure: Vec::new(),
             };
-            let order = Order::encode(&Who::Node, &Action::Txn, &txn.encode_to_vec());
+            let order = Order::encode(&Principal::Node, &Action::Txn, &txn.encode_to_vec());
             let applied =
                 Applied::decode(self.propose(session, order).await?).map_err(to_problem)?;
-            let answer = read::<etcd::TxnResponse>(&applied.answer);
-            let Some(step) = answer.map_err(|error| unexpected(&error))?.responses.pop() else {
+            let response = read::<etcd::TxnResponse>(&applied.response);
+            let Some(step) = response
+                .map_err(|error| unexpected(&error))?
+                .responses
+                .pop()
+            else {
                 return Err(precondition_failed().with("revision", applied.revision));
             };
             let previous = step.response_put.and_then(|put| put.prev_kv);

@@ -3,7 +3,7 @@
 use super::types::Key;
 use crate::etcd::{Etcd, serve::Caller};
 use holdfast_api::{
-    Answer, HandlerResult, Problem, ProblemKind as P, RequestContext, Scope, Typed,
+    HandlerResult, Problem, ProblemKind as P, RequestContext, Scope, Typed, TypedResponse,
     backend::{COMMAND, READ},
     call::cut,
     operations,
@@ -63,16 +63,16 @@ pub(super) fn to_problem(error: Error) -> Problem {
     Problem::new(kind, error.text.trim_start_matches("etcdserver: "))
 }
 
-fn parts<'a>(asked: &RequestContext<'a>) -> (&'a Etcd, Caller) {
-    let etcd = asked.parts.get().expect("the node brings it");
-    (etcd, Caller::of_identity(asked.identity.clone()))
+fn parts<'a>(context: &RequestContext<'a>) -> (&'a Etcd, Caller) {
+    let etcd = context.parts.get().expect("the node brings it");
+    (etcd, Caller::of_identity(context.identity.clone()))
 }
 
 /// Parses a duration such as `30s`. A bare number means seconds.
 fn time(name: &str, text: &str) -> Result<std::time::Duration, Problem> {
     let seconds = text.parse().map(std::time::Duration::from_secs);
     let time = seconds.or_else(|_| units::parse_duration(text));
-    time.map_err(|why| Problem::bad_request(format!("{name}: {why}")))
+    time.map_err(|reason| Problem::bad_request(format!("{name}: {reason}")))
 }
 
 /// A duration: a number of seconds, or a string such as `30s` or `5m`.
@@ -175,7 +175,7 @@ const fn change<T: Typed>(
 ) -> Operation {
     let reply = Reply::json::<T::Reply>(about);
     let operation = Operation::change::<T>(method, id, Scope::KV_WRITE, summary, reply);
-    operation.taking(&[]).refusing(&[OWN, COMMAND])
+    operation.taking(&[]).with_errors(&[OWN, COMMAND])
 }
 
 operations! {
@@ -194,7 +194,7 @@ operations! {
     /// Lists the leases.
     Leases: ListRequest => LeasesReply, at "/v1/kv/leases", by leases,
         Operation::read::<Self>("kvLeases", Scope::KV_READ, "List leases", "A page of leases.")
-            .refusing(&[&[P::InvalidCursor, P::OutcomeUnknown], READ])
+            .with_errors(&[&[P::InvalidCursor, P::OutcomeUnknown], READ])
             .verb("leases", &[]),
         header: "LEASE\tTTL";
 
@@ -206,7 +206,7 @@ operations! {
             "Show a lease's remaining time and attached keys",
             "The lease.",
         )
-        .refusing(&[&[P::NotFound, P::OutcomeUnknown], READ])
+        .with_errors(&[&[P::NotFound, P::OutcomeUnknown], READ])
         .verb("lease", &[]);
 
     /// Revokes a lease.
@@ -233,7 +233,7 @@ operations! {
             "The lock was acquired.",
         )
         .with_body::<Self>("The lock and the lease.")
-        .refusing(&[OWN, &[P::WrongStatus], COMMAND]);
+        .with_errors(&[OWN, &[P::WrongStatus], COMMAND]);
 
     /// Releases a lock.
     Unlock: UnlockRequest => RevisionReply, at "/v1/kv/unlock", by unlock,
@@ -241,8 +241,8 @@ operations! {
             .with_body::<Self>("The lock's key.");
 }
 
-async fn grant(asked: RequestContext<'_>, request: GrantRequest) -> HandlerResult<Lease> {
-    let (etcd, caller) = parts(&asked);
+async fn grant(context: RequestContext<'_>, request: GrantRequest) -> HandlerResult<Lease> {
+    let (etcd, caller) = parts(&context);
     let seconds = request.ttl.read("ttl")?.as_millis().div_ceil(1000);
     let ttl = seconds.try_into().unwrap_or(i64::MAX);
     let granted = etcd.grant(&caller, etcd::LeaseGrantRequest { ttl, id: 0 });
@@ -250,9 +250,9 @@ async fn grant(asked: RequestContext<'_>, request: GrantRequest) -> HandlerResul
     Ok(Lease::new(granted.id, granted.ttl).into())
 }
 
-async fn leases(asked: RequestContext<'_>, request: ListRequest) -> HandlerResult<LeasesReply> {
+async fn leases(context: RequestContext<'_>, request: ListRequest) -> HandlerResult<LeasesReply> {
     let PageRequest { limit, from } = request.page::<LeasePosition>(PAGE)?;
-    let store: &super::KvApi = asked.parts.get().expect("the node brings it");
+    let store: &super::KvApi = context.parts.get().expect("the node brings it");
     let all = store.read(request.consistency).await?.metadata.leases;
     let after = from.map(|LeasePosition(id)| id);
     let ids = all
@@ -265,11 +265,11 @@ async fn leases(asked: RequestContext<'_>, request: ListRequest) -> HandlerResul
         leases: ids.into_iter().filter_map(described).collect(),
         next: next.clone(),
     };
-    Ok(Answer::from(reply).then(next))
+    Ok(TypedResponse::from(reply).then(next))
 }
 
-async fn show(asked: RequestContext<'_>, request: LeaseRequest) -> HandlerResult<LeaseDetails> {
-    let ((etcd, caller), id) = (parts(&asked), lease_id(&request.lease)?);
+async fn show(context: RequestContext<'_>, request: LeaseRequest) -> HandlerResult<LeaseDetails> {
+    let ((etcd, caller), id) = (parts(&context), lease_id(&request.lease)?);
     let found = etcd.time_to_live(&caller, etcd::LeaseTimeToLiveRequest { id, keys: true });
     let (_, found) = found.await.map_err(to_problem)?;
     let details = LeaseDetails {
@@ -283,14 +283,17 @@ async fn show(asked: RequestContext<'_>, request: LeaseRequest) -> HandlerResult
     Ok(details.into())
 }
 
-async fn revoke(asked: RequestContext<'_>, request: LeaseRequest) -> HandlerResult<RevisionReply> {
-    let ((etcd, caller), id) = (parts(&asked), lease_id(&request.lease)?);
+async fn revoke(
+    context: RequestContext<'_>,
+    request: LeaseRequest,
+) -> HandlerResult<RevisionReply> {
+    let ((etcd, caller), id) = (parts(&context), lease_id(&request.lease)?);
     let revision = etcd.revoke(&caller, id).await.map_err(to_problem)?;
     Ok(RevisionReply { revision }.into())
 }
 
-async fn renew(asked: RequestContext<'_>, request: LeaseRequest) -> HandlerResult<Lease> {
-    let ((etcd, caller), id) = (parts(&asked), lease_id(&request.lease)?);
+async fn renew(context: RequestContext<'_>, request: LeaseRequest) -> HandlerResult<Lease> {
+    let ((etcd, caller), id) = (parts(&context), lease_id(&request.lease)?);
     match etcd.renew(&caller, vec![id]).await.map_err(to_problem)?.1[..] {
         [ttl] if ttl > 0 => Ok(Lease::new(id, ttl).into()),
         _ => Err(to_problem(Error::LEASE_NOT_FOUND)),
@@ -320,8 +323,8 @@ pub struct LockReply {
     pub fence: u64,
 }
 
-async fn lock(asked: RequestContext<'_>, request: LockRequest) -> HandlerResult<LockReply> {
-    let (etcd, caller) = parts(&asked);
+async fn lock(context: RequestContext<'_>, request: LockRequest) -> HandlerResult<LockReply> {
+    let (etcd, caller) = parts(&context);
     let wait = request.wait.map(|wait| wait.read("wait")).transpose()?;
     let campaign = etcd::CampaignRequest {
         name: request.name.0,
@@ -348,8 +351,11 @@ pub struct UnlockRequest {
     pub key: Key,
 }
 
-async fn unlock(asked: RequestContext<'_>, request: UnlockRequest) -> HandlerResult<RevisionReply> {
-    let (etcd, caller) = parts(&asked);
+async fn unlock(
+    context: RequestContext<'_>,
+    request: UnlockRequest,
+) -> HandlerResult<RevisionReply> {
+    let (etcd, caller) = parts(&context);
     let revision = etcd
         .unlock(&caller, &request.key.0)
         .await

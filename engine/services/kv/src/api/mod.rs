@@ -2,10 +2,10 @@
 
 mod convert;
 pub mod import;
-mod keeper;
 mod keys;
 mod leased;
 pub mod leases;
+mod quota;
 mod range;
 mod table;
 mod txn;
@@ -13,7 +13,7 @@ pub mod types;
 mod watch;
 
 pub use holdfast_api::session::SESSION_HEADER;
-pub use keeper::{Keeper, full};
+pub use quota::{Keeper, full};
 pub use table::{MANIFEST, SERVICE};
 
 use crate::{KeyRange, Kv};
@@ -61,10 +61,10 @@ fn check_scope(call: &Call<'_>, scope: Scope, keys: &KeyRange) -> Result<(), Pro
     })
 }
 
-/// Checks the scope for a write. If the response includes previous values (`tells`), the client also needs read access.
-fn check_change(call: &Call<'_>, keys: &KeyRange, tells: bool) -> Result<(), Problem> {
+/// Checks the scope for a write. If the response includes previous values (`returns_previous`), the client also needs read access.
+fn check_change(call: &Call<'_>, keys: &KeyRange, returns_previous: bool) -> Result<(), Problem> {
     check_scope(call, Scope::KV_WRITE, keys)?;
-    match tells {
+    match returns_previous {
         true => check_scope(call, Scope::KV_READ, keys),
         false => Ok(()),
     }
@@ -85,7 +85,7 @@ impl KvApi {
 
     /// Enforces the quota of `keeper`.
     #[must_use]
-    pub fn kept_by(mut self, keeper: Keeper) -> KvApi {
+    pub fn with_keeper(mut self, keeper: Keeper) -> KvApi {
         self.keeper = Some(keeper);
         self
     }
@@ -100,7 +100,7 @@ impl KvApi {
         self.backend.begin_proposal()?;
         let proposed = self.replica.propose(session, command).await;
         let (index, outcome) = proposed.map_err(|error| self.backend.not_proposed(error))?;
-        let refused = match outcome {
+        let problem = match outcome {
             Outcome::Applied(bytes) | Outcome::Duplicate(bytes) => return Ok(bytes),
             Outcome::NotKept => Problem::new(
                 ProblemKind::OutcomeNotKept,
@@ -120,7 +120,7 @@ impl KvApi {
                  this problem's `index` as the first 16 digits of its ID",
             ),
         };
-        Err(refused.with("index", index))
+        Err(problem.with("index", index))
     }
 
     fn check_key(&self, key: &Bytes) -> Result<(), Problem> {
@@ -132,10 +132,10 @@ impl KvApi {
     }
 }
 
-fn check_size(what: &str, len: usize, limit: u64) -> Result<(), Problem> {
+fn check_size(label: &str, len: usize, limit: u64) -> Result<(), Problem> {
     if len as u64 <= limit {
         return Ok(());
     }
-    let detail = format!("{what} is {len} bytes; the limit is {limit}");
+    let detail = format!("{label} is {len} bytes; the limit is {limit}");
     Err(Problem::new(ProblemKind::TooLarge, detail).with("limit", limit))
 }

@@ -35,11 +35,11 @@ impl RangePosition {
     fn rest_of(
         self,
         keys: &KeyRange,
-        asked: Option<u64>,
+        requested: Option<u64>,
     ) -> Result<(KeyRange, Option<u64>), Problem> {
         let is_within =
             *keys.start() <= self.after && keys.end().is_none_or(|end| self.after < *end);
-        if !is_within || asked.is_some_and(|asked| asked != self.revision) {
+        if !is_within || requested.is_some_and(|requested| requested != self.revision) {
             return Err(invalid_cursor());
         }
         // The smallest key after the last one.
@@ -134,7 +134,7 @@ impl KvApi {
             keys,
             return_previous,
         });
-        match self.carry_out(session, &command).await? {
+        match self.execute(session, &command).await? {
             KvOutcome::Delete {
                 revision,
                 deleted,
@@ -159,7 +159,7 @@ impl KvApi {
             let _ = keeper.approach(revision).await;
         }
         match self
-            .carry_out(session, &KvCommand::Compact { revision })
+            .execute(session, &KvCommand::Compact { revision })
             .await?
         {
             KvOutcome::Compact {
@@ -174,11 +174,11 @@ impl KvApi {
     }
 
     /// Returns the maximum number of pairs in a response for the requested `limit`; 0 means the node's limit.
-    pub(super) fn most_keys(&self, limit: u64) -> usize {
-        let most = self.limits.range_keys;
+    pub(super) fn max_keys(&self, limit: u64) -> usize {
+        let max = self.limits.range_keys;
         match limit {
-            0 => most,
-            limit => usize::try_from(limit).map_or(most, |limit| limit.min(most)),
+            0 => max,
+            limit => usize::try_from(limit).map_or(max, |limit| limit.min(max)),
         }
     }
 

@@ -9,8 +9,8 @@ use holdfast_api::{
     ProblemKind as P, Scope, Typed,
     launch::Manifest,
     table::{
-        Access, BodyLimit, Caching, Content, Effect, Head, Kind, Operation, Parameter, Path, Place,
-        Reply, RequestBody, Service, joined, schema_of,
+        Access, BodyLimit, Caching, Content, Effect, Head, Kind, Operation, Parameter,
+        ParameterLocation, Path, Reply, RequestBody, Service, joined, schema_of,
     },
 };
 use http::Method;
@@ -76,7 +76,7 @@ const PATHS: &[Path] = &[
         label: "keys",
         parameters: &[Parameter {
             name: "key",
-            place: Place::Path,
+            place: ParameterLocation::Path,
             kind: Kind::Text,
             about: "The key: everything after `keys/`, slashes included, percent-encoded.",
         }],

@@ -43,7 +43,7 @@ impl KvApi {
         let txn = self.transaction(request)?;
         check_scopes(&call, &txn)?;
         let command = KvCommand::Txn(txn);
-        match self.carry_out(session, &command).await? {
+        match self.execute(session, &command).await? {
             KvOutcome::Txn {
                 revision,
                 succeeded,
@@ -69,7 +69,7 @@ impl KvApi {
             compare: request
                 .compare
                 .into_iter()
-                .map(|one| self.comparison(one))
+                .map(|compare| self.comparison(compare))
                 .collect::<Result<_, _>>()?,
             success: steps(request.success)?,
             failure: steps(request.failure)?,
@@ -123,7 +123,7 @@ impl KvApi {
                 self.check_range(&keys)?;
                 Ok(Step::Range(RangeRead {
                     keys,
-                    limit: self.most_keys(read.limit) as u64,
+                    limit: self.max_keys(read.limit) as u64,
                 }))
             }
         }

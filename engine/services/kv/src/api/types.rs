@@ -383,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn misspelt_transactions_are_refused() {
+    fn misspelt_transactions_are_rejected() {
         for text in [
             r#"{"comapre": []}"#,
             r#"{"compare": [{"key": "a", "op": "==", "version": 1}]}"#,

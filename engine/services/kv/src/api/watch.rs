@@ -28,9 +28,9 @@ use std::{
 use tokio::sync::{mpsc, watch};
 
 /// The maximum number of encoded chunks buffered for a slow client. Reading pauses while the buffer is full.
-const PIECES: usize = 4;
+const MAX_BUFFERED_CHUNKS: usize = 4;
 /// The buffered size at which lines are flushed, and the maximum size of a chunk.
-const PIECE_BYTES: usize = 64 << 10;
+const CHUNK_BYTES: usize = 64 << 10;
 /// The approximate number of events per read from the store.
 const EVENTS: usize = 256;
 /// An idle watch ends after its node has had no leader for this long. An election takes less time.
@@ -87,7 +87,7 @@ impl KvApi {
         check_scope(&call, Scope::KV_READ, &keys)?;
         let from = query.number("from_revision")?;
         query.finish()?;
-        let format = Format::asked_for(&head.headers);
+        let format = Format::negotiate(&head.headers);
         // A reconnecting client sends both its original start revision and its last event ID.
         let seen = last_event_id::<u64>(&head.headers)?;
         let from = from.max(seen.map(|seen| seen.saturating_add(1)));
@@ -110,7 +110,7 @@ impl KvApi {
                 compact_revision: store.compact_revision(),
             }));
         }
-        let (pieces, body) = mpsc::channel(PIECES);
+        let (chunks, body) = mpsc::channel(MAX_BUFFERED_CHUNKS);
         let watcher = Watcher {
             sent_at: self.backend.host.now(),
             host: self.backend.host.clone(),
@@ -118,10 +118,10 @@ impl KvApi {
             metrics: self.backend.metrics.clone(),
             keys,
             next,
-            told: 0,
+            sent_revision: 0,
             leaderless_since: None,
             format,
-            pieces,
+            chunks,
             state,
             closing: self.backend.listeners.closing(),
             progress: self.backend.limits.progress,
@@ -147,7 +147,7 @@ enum Format {
 }
 
 impl Format {
-    fn asked_for(headers: &HeaderMap) -> Format {
+    fn negotiate(headers: &HeaderMap) -> Format {
         match wants_events(headers) {
             true => Format::Events,
             false => Format::Lines,
@@ -193,11 +193,11 @@ struct Watcher {
     /// The next revision to read.
     next: u64,
     /// The revision up to which all watched events have been sent.
-    told: u64,
+    sent_revision: u64,
     /// The time of the first of the consecutive checks that found no leader.
     leaderless_since: Option<Moment>,
     format: Format,
-    pieces: mpsc::Sender<Bytes>,
+    chunks: mpsc::Sender<Bytes>,
     /// The time of the last send.
     sent_at: Moment,
     state: watch::Receiver<Option<Kv>>,
@@ -213,7 +213,7 @@ enum End {
     /// The client disconnected, so nothing more is sent.
     Gone,
     /// The client is sent this final line.
-    Told(WatchLine),
+    Final(WatchLine),
 }
 
 impl From<mpsc::error::SendError<Bytes>> for End {
@@ -224,7 +224,7 @@ impl From<mpsc::error::SendError<Bytes>> for End {
 
 impl End {
     fn closing(detail: &str) -> End {
-        End::Told(WatchLine::Closing {
+        End::Final(WatchLine::Closing {
             detail: detail.to_owned(),
         })
     }
@@ -242,13 +242,13 @@ enum Moved {
 
 impl Watcher {
     async fn run(mut self, store: Kv) {
-        if let Err(End::Told(line)) = self.tell(store).await {
+        if let Err(End::Final(line)) = self.stream_events(store).await {
             // The client may have disconnected.
             let _ = self.send(&line).await;
         }
     }
 
-    async fn tell(&mut self, store: Kv) -> Result<(), End> {
+    async fn stream_events(&mut self, store: Kv) -> Result<(), End> {
         let created = WatchLine::Created {
             revision: store.revision(),
             from_revision: self.next,
@@ -262,9 +262,9 @@ impl Watcher {
                     self.catch_up(store).await?;
                 }
                 Moved::Quiet => {
-                    self.look().await?;
+                    self.refresh().await?;
                     self.check_leader()?;
-                    let revision = self.told;
+                    let revision = self.sent_revision;
                     self.send(&WatchLine::Progress { revision }).await?;
                 }
                 Moved::Stopping if self.replica.disk().is_outside() => {
@@ -272,7 +272,7 @@ impl Watcher {
                 }
                 Moved::Stopping => {
                     // Deliver the changes that were acknowledged before shutdown began.
-                    self.look().await?;
+                    self.refresh().await?;
                     return Err(End::closing("the node is stopping"));
                 }
             }
@@ -281,7 +281,7 @@ impl Watcher {
 
     async fn moved(&mut self) -> Result<Moved, End> {
         let over = first(
-            self.pieces.closed(),
+            self.chunks.closed(),
             self.closing.wait_for(|closing| *closing),
         );
         // Measure from the last send, since writes to other keys change the state without producing events.
@@ -316,7 +316,7 @@ impl Watcher {
     }
 
     /// Reads the local state and sends any new events.
-    async fn look(&mut self) -> Result<(), End> {
+    async fn refresh(&mut self) -> Result<(), End> {
         let read = self.replica.read(holdfast_replica::Consistency::Stale);
         match read.await {
             Ok(store) => self.catch_up(store).await,
@@ -342,10 +342,10 @@ impl Watcher {
 
     /// Sends all events in `store` that the client has not received.
     async fn catch_up(&mut self, store: Kv) -> Result<(), End> {
-        let mut piece = Vec::new();
+        let mut chunk = Vec::new();
         while self.next <= store.revision() {
             let found = self.events(&store).await.map_err(|_| {
-                End::Told(WatchLine::Compacted {
+                End::Final(WatchLine::Compacted {
                     compact_revision: store.compact_revision(),
                 })
             })?;
@@ -355,35 +355,35 @@ impl Watcher {
                     .fetch_add(events.len() as u64, Ordering::Relaxed);
                 let events = events.into_iter().map(convert::event).collect();
                 let line = WatchLine::Events { revision, events };
-                self.format.write(&line, &mut piece);
-                if piece.len() >= PIECE_BYTES {
-                    self.send_piece(std::mem::take(&mut piece)).await?;
+                self.format.write(&line, &mut chunk);
+                if chunk.len() >= CHUNK_BYTES {
+                    self.send_chunk(std::mem::take(&mut chunk)).await?;
                 }
             }
             self.next = found.next;
         }
-        if !piece.is_empty() {
-            self.send_piece(piece).await?;
+        if !chunk.is_empty() {
+            self.send_chunk(chunk).await?;
         }
-        self.told = self.told.max(store.revision());
+        self.sent_revision = self.sent_revision.max(store.revision());
         Ok(())
     }
 
     async fn send(&mut self, line: &WatchLine) -> Result<(), End> {
-        let mut piece = Vec::new();
-        self.format.write(line, &mut piece);
-        self.send_piece(piece).await
+        let mut chunk = Vec::new();
+        self.format.write(line, &mut chunk);
+        self.send_chunk(chunk).await
     }
 
     /// Sends bytes at the client's pace. A client that stalls past the write timeout is treated as disconnected,
     /// because a blocked watcher pins a whole snapshot of the store.
-    async fn send_piece(&mut self, piece: Vec<u8>) -> Result<(), End> {
-        let mut piece = Bytes::from(piece);
-        while !piece.is_empty() {
-            let next = piece.split_to(piece.len().min(PIECE_BYTES));
+    async fn send_chunk(&mut self, chunk: Vec<u8>) -> Result<(), End> {
+        let mut chunk = Bytes::from(chunk);
+        while !chunk.is_empty() {
+            let next = chunk.split_to(chunk.len().min(CHUNK_BYTES));
             let sent = self
                 .host
-                .timeout(self.write_timeout, self.pieces.send(next));
+                .timeout(self.write_timeout, self.chunks.send(next));
             sent.await.map_err(|_| End::Gone)??;
         }
         self.sent_at = self.host.now();

@@ -74,10 +74,10 @@ impl EtcdSection {
             ("watchers", self.watchers as u64, 1, 1 << 24),
             ("stream_bytes", self.stream_bytes, 1, 1 << 30),
         ];
-        for (key, value, least, most) in ranges {
-            if !(least..=most).contains(&value) {
+        for (key, value, min, max) in ranges {
+            if !(min..=max).contains(&value) {
                 return Some(format!(
-                    "etcd.{key} is {value}; it must be between {least} and {most}"
+                    "etcd.{key} is {value}; it must be between {min} and {max}"
                 ));
             }
         }
@@ -86,12 +86,12 @@ impl EtcdSection {
                 "etcd.progress_interval and etcd.token_ttl must be greater than zero".into(),
             );
         }
-        let wrong = self
+        let invalid = self
             .client_urls
             .iter()
             .find(|url| peer_address(url).is_none())?;
         Some(format!(
-            "etcd.client_urls: invalid URL `{wrong}`: expected http://HOST:PORT"
+            "etcd.client_urls: invalid URL `{invalid}`: expected http://HOST:PORT"
         ))
     }
 }

@@ -9,7 +9,7 @@ const JOINED_BYTES: usize = 64 << 10;
 /// Events of at least this size are sent without copying.
 const SHARED_BYTES: usize = 4 << 10;
 /// The bytes charged per response in addition to its events.
-const ANSWER_BYTES: usize = 64;
+const RESPONSE_BYTES: usize = 64;
 
 /// Encodes an event as one element of a `WatchResponse`.
 pub fn encoded(event: Event) -> Bytes {
@@ -22,7 +22,7 @@ pub fn encoded(event: Event) -> Bytes {
 
 /// A response, with its encoded events stored separately.
 #[derive(Debug)]
-struct Answer {
+struct QueuedResponse {
     head: WatchResponse,
     revision: u64,
     events: Vec<Bytes>,
@@ -31,7 +31,7 @@ struct Answer {
 
 #[derive(Debug, Default)]
 pub struct Outbox {
-    answers: Vec<Answer>,
+    responses: Vec<QueuedResponse>,
     bytes: usize,
 }
 
@@ -42,9 +42,9 @@ impl Outbox {
     }
 
     /// Queues a response without events.
-    pub fn tell(&mut self, head: WatchResponse, revision: u64) {
-        self.bytes += ANSWER_BYTES;
-        self.answers.push(Answer {
+    pub fn push_response(&mut self, head: WatchResponse, revision: u64) {
+        self.bytes += RESPONSE_BYTES;
+        self.responses.push(QueuedResponse {
             head,
             revision,
             events: Vec::new(),
@@ -64,20 +64,20 @@ impl Outbox {
             watch_id,
             ..WatchResponse::default()
         };
-        let joins = self.answers.last().is_some_and(|last| {
+        let joins = self.responses.last().is_some_and(|last| {
             last.head.watch_id == watch_id && (1..JOINED_BYTES).contains(&last.bytes)
         });
         if !joins {
-            self.tell(head(), revision);
+            self.push_response(head(), revision);
         }
         for event in events {
-            let last = self.answers.last_mut().expect("one was added");
+            let last = self.responses.last_mut().expect("one was added");
             last.revision = revision;
             if last.bytes > 0 && last.bytes + event.len() >= fragment {
                 last.head.fragment = true;
-                self.tell(head(), revision);
+                self.push_response(head(), revision);
             }
-            let last = self.answers.last_mut().expect("one was added");
+            let last = self.responses.last_mut().expect("one was added");
             last.bytes += event.len();
             self.bytes += event.len();
             last.events.push(event);
@@ -86,31 +86,31 @@ impl Outbox {
 
     /// Closes the last response, so that later events are not coalesced into it.
     pub fn seal(&mut self) {
-        if let Some(last) = self.answers.last_mut() {
+        if let Some(last) = self.responses.last_mut() {
             last.bytes = 0;
         }
     }
 
     /// Encodes all responses as chunks of a gRPC stream.
-    pub fn into_pieces(self, mut header: ResponseHeader) -> Vec<Bytes> {
-        let mut pieces = Vec::new();
-        let mut piece = BytesMut::with_capacity(self.bytes.min(JOINED_BYTES));
-        for mut answer in self.answers {
-            header.revision = answer.revision as i64;
-            answer.head.header = Some(header.clone());
-            let events: usize = answer.events.iter().map(Bytes::len).sum();
-            put_prefix(answer.head.encoded_len() + events, &mut piece);
-            answer.head.encode_raw(&mut piece);
-            for event in answer.events {
+    pub fn into_chunks(self, mut header: ResponseHeader) -> Vec<Bytes> {
+        let mut chunks = Vec::new();
+        let mut chunk = BytesMut::with_capacity(self.bytes.min(JOINED_BYTES));
+        for mut response in self.responses {
+            header.revision = response.revision as i64;
+            response.head.header = Some(header.clone());
+            let events: usize = response.events.iter().map(Bytes::len).sum();
+            put_prefix(response.head.encoded_len() + events, &mut chunk);
+            response.head.encode_raw(&mut chunk);
+            for event in response.events {
                 if event.len() < SHARED_BYTES {
-                    piece.put(event);
+                    chunk.put(event);
                 } else {
-                    pieces.extend([piece.split().freeze(), event]);
+                    chunks.extend([chunk.split().freeze(), event]);
                 }
             }
         }
-        pieces.push(piece.freeze());
-        pieces.retain(|piece| !piece.is_empty());
-        pieces
+        chunks.push(chunk.freeze());
+        chunks.retain(|chunk| !chunk.is_empty());
+        chunks
     }
 }

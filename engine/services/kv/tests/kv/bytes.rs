@@ -71,7 +71,7 @@ fn a_snapshot_cut_anywhere_is_corrupt() {
 }
 
 #[test]
-fn a_snapshot_of_a_later_version_is_refused_by_name() {
+fn a_snapshot_of_a_later_version_is_rejected_by_name() {
     let kv = filled();
     let mut bytes = snapshot(&kv);
     bytes[0] = 3;
@@ -113,7 +113,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 2000, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn random_bytes_are_decoded_or_refused(bytes in vec(any::<u8>(), 0..80)) {
+    fn random_bytes_are_decoded_or_rejected(bytes in vec(any::<u8>(), 0..80)) {
         if let Some(command) = KvCommand::decode(&bytes) {
             prop_assert_eq!(KvCommand::decode(&command.encode()), Some(command.clone()));
             let mut kv = filled();
@@ -125,7 +125,7 @@ proptest! {
     }
 
     #[test]
-    fn a_changed_command_is_decoded_or_refused(which in 0..3_usize, at in any::<usize>(), byte in any::<u8>()) {
+    fn a_changed_command_is_decoded_or_rejected(which in 0..3_usize, at in any::<usize>(), byte in any::<u8>()) {
         let mut bytes = sample_commands()[which].to_vec();
         let at = at % bytes.len();
         bytes[at] = byte;

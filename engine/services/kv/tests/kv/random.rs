@@ -58,11 +58,11 @@ fn delete(keys: impl Strategy<Value = KeyRange>) -> impl Strategy<Value = Delete
 }
 
 fn step() -> impl Strategy<Value = Step> {
-    let one = key().prop_map(KeyRange::key);
+    let single = key().prop_map(KeyRange::key);
     let read = (range(), 0..6_u64).prop_map(|(keys, limit)| RangeRead { keys, limit });
     prop_oneof![
         4 => put().prop_map(Step::Put),
-        2 => delete(one).prop_map(Step::Delete),
+        2 => delete(single).prop_map(Step::Delete),
         1 => delete(range()).prop_map(Step::Delete),
         3 => read.prop_map(Step::Range),
     ]
@@ -168,20 +168,20 @@ fn check_events(kv: &Kv, model: &Model, range: &KeyRange, from: u64) {
     let all = kv.events(range, from, usize::MAX).expect("is kept");
     assert_eq!(all.revisions, expected);
     assert_eq!(all.next, from.max(kv.revision() + 1));
-    let mut told = Vec::new();
+    let mut delivered = Vec::new();
     let mut next = from;
     while next <= kv.revision() {
         let portion = kv.events(range, next, 2).expect("is kept");
         assert!(portion.next > next, "it goes on");
-        told.extend(portion.revisions);
+        delivered.extend(portion.revisions);
         next = portion.next;
     }
-    assert_eq!(told, expected);
+    assert_eq!(delivered, expected);
 }
 
 fn run(actions: &[Action], ranges: &[KeyRange]) {
     let (mut kv, mut model) = (Kv::new(), Model::default());
-    let mut kept = Vec::new();
+    let mut snapshots = Vec::new();
     for action in actions {
         let command = match action {
             Action::Do(command) => command.clone(),
@@ -193,7 +193,7 @@ fn run(actions: &[Action], ranges: &[KeyRange]) {
                 continue;
             }
             Action::Keep => {
-                kept.push((kv.clone(), model.clone()));
+                snapshots.push((kv.clone(), model.clone()));
                 continue;
             }
         };
@@ -221,7 +221,7 @@ fn run(actions: &[Action], ranges: &[KeyRange]) {
         );
         check(&again, &model, &ranges[..1]);
     }
-    for (kv, model) in kept {
+    for (kv, model) in snapshots {
         check(&kv, &model, ranges);
     }
 }

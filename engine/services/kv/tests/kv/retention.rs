@@ -42,7 +42,7 @@ fn run(bounds: KvSection, key: impl Fn(u64) -> String) -> (Kv, usize) {
 }
 
 #[test]
-fn each_bound_holds_and_nearly_that_much_is_kept() {
+fn each_bound_holds_and_nearly_that_much_is_retained() {
     let by_number = KvSection {
         history_versions: 200,
         ..NO_BOUNDS
@@ -55,7 +55,7 @@ fn each_bound_holds_and_nearly_that_much_is_kept() {
         history_age: Duration::from_secs(200),
         ..NO_BOUNDS
     };
-    for (bounds, kept, most_steps) in [
+    for (bounds, retained, max_steps) in [
         (by_number, 175..=200, 35),
         (by_bytes, 175..=200, 35),
         (by_age, 200..=204, 250),
@@ -63,7 +63,7 @@ fn each_bound_holds_and_nearly_that_much_is_kept() {
     ] {
         let (kv, steps) = run(bounds, |_| "a".to_owned());
         assert!(
-            kept.contains(&kv.size().old_versions) && steps <= most_steps,
+            retained.contains(&kv.size().old_versions) && steps <= max_steps,
             "{bounds:?}: {:?} after {steps}",
             kv.size()
         );

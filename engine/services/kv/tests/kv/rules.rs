@@ -4,7 +4,7 @@ use crate::apply;
 use bytes::Bytes;
 use holdfast_kv::{
     Delete, KeyRange, Kv, KvCommand, KvError, KvOutcome, MAX_COMMAND_KEYS, MAX_COUNTED,
-    MAX_DELETED_BYTES, MAX_KEY_BYTES, MAX_OUTCOME_BYTES, MAX_TXN_ANSWER_BYTES, MAX_TXN_STEPS,
+    MAX_DELETED_BYTES, MAX_KEY_BYTES, MAX_OUTCOME_BYTES, MAX_TXN_RESPONSE_BYTES, MAX_TXN_STEPS,
     MAX_VALUE_BYTES, Put, RangeLimits, RangeRead, Step, StepOutcome, Txn,
 };
 use holdfast_replica::StateMachine;
@@ -104,12 +104,12 @@ fn a_revision_changes_a_key_once() {
     // An empty range holds nothing, and a key deleted twice is found once.
     let mut kv = Kv::new();
     apply(&mut kv, &KvCommand::Put(put("a", "1")));
-    let fine = vec![
+    let valid = vec![
         delete(KeyRange::all()),
         delete(KeyRange::key("a")),
         delete(KeyRange::between("c", "b")),
     ];
-    let KvOutcome::Txn { steps, .. } = apply(&mut kv, &txn(fine)) else {
+    let KvOutcome::Txn { steps, .. } = apply(&mut kv, &txn(valid)) else {
         panic!("refused");
     };
     let deleted = steps.iter().map(|step| match step {
@@ -120,10 +120,10 @@ fn a_revision_changes_a_key_once() {
 }
 
 #[test]
-fn a_read_in_a_transaction_is_cut_where_its_answer_gets_too_long() {
+fn a_read_in_a_transaction_is_cut_where_its_response_gets_too_long() {
     let mut kv = Kv::new();
     for key in ["a", "b", "c"] {
-        let value = vec![7; MAX_TXN_ANSWER_BYTES / 2];
+        let value = vec![7; MAX_TXN_RESPONSE_BYTES / 2];
         apply(&mut kv, &KvCommand::Put(put(key, value)));
     }
     let read = Step::Range(RangeRead {
@@ -228,7 +228,7 @@ fn a_command_looks_at_so_many_keys() {
 
 #[test]
 fn an_outcome_has_a_size() {
-    let value = vec![1; MAX_TXN_ANSWER_BYTES / 2];
+    let value = vec![1; MAX_TXN_RESPONSE_BYTES / 2];
     let mut kv = filled(MAX_OUTCOME_BYTES / value.len() as u64 + 1, &value);
     let everything = Delete {
         keys: KeyRange::prefix("0"),

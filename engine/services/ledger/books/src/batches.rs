@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn a_malformed_trailer_is_refused() {
+    fn a_malformed_trailer_is_rejected() {
         let mut body = vec![1; 128];
         seal(&mut body, 128, &[1]);
         assert!(split(&body, 128).is_some());

@@ -3,8 +3,8 @@ mod reset_time;
 use crate::Whole;
 use crate::{
     Mutant,
-    answer::{Answer, Entry, Stamp, all},
     archive::Archive,
+    execute::{Entry, Response, Stamp, all},
     sessions::Sessions,
 };
 use bytes::Bytes;
@@ -15,7 +15,7 @@ use holdfast_ledger::{
 use holdfast_planted::planted;
 use holdfast_raft::Index;
 use holdfast_replica::{DiskCommand, DiskMachineError, SegmentFiles, SegmentMachine};
-use holdfast_segments::{Options, Segments, SegmentsError, Version, noted_damage};
+use holdfast_segments::{Options, Segments, SegmentsError, Version, marked_corrupt};
 use std::{
     io::{self, Read, Write},
     panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
@@ -74,7 +74,7 @@ pub struct Books {
     next_expiry: watch::Sender<u64>,
     options: BooksOptions,
     /// The version of the files that is being sent to another replica.
-    held: Option<Version>,
+    pinned: Option<Version>,
     files: SegmentFiles,
 }
 
@@ -92,10 +92,10 @@ impl Books {
     /// Fails on a disk error or a corrupt file, including corruption recorded in an earlier run.
     pub fn open(disk: &mut dyn Disk, options: BooksOptions) -> Result<Books, SegmentsError> {
         if options.mends
-            && let Some(file) = noted_damage(disk, &options.directory)?
+            && let Some(file) = marked_corrupt(disk, &options.directory)?
         {
-            let why = "detected in an earlier run";
-            return Err(SegmentsError::Damaged { file, why });
+            let reason = "detected in an earlier run";
+            return Err(SegmentsError::Damaged { file, why: reason });
         }
         let segments = Options {
             directory: options.directory.clone(),
@@ -119,7 +119,7 @@ impl Books {
             persisted: 0,
             next_expiry: watch::Sender::new(0),
             options,
-            held: None,
+            pinned: None,
             files,
         };
         books.take_over(state);
@@ -142,7 +142,7 @@ impl Books {
             }
         }
         (self.applied, self.persisted) = (state.applied, state.applied);
-        self.tell_expiry();
+        self.publish_expiry();
     }
 
     /// Subscribes to the time at which the next reservation expires, which is 0 if there is none.
@@ -150,7 +150,7 @@ impl Books {
         self.next_expiry.subscribe()
     }
 
-    fn tell_expiry(&self) {
+    fn publish_expiry(&self) {
         let next = self.in_memory().next_expiry().unwrap_or(0);
         self.next_expiry.send_if_modified(|known| {
             let changes = *known != next;
@@ -174,8 +174,8 @@ impl Books {
         // A read that panics must leave the ledger in place for the next command.
         let done = catch_unwind(AssertUnwindSafe(|| work(&mut ledger, &mut self.sessions)));
         let mut failed = None;
-        self.ledger = Some(ledger.map_history(|whole| {
-            let (recent, error) = whole.end();
+        self.ledger = Some(ledger.map_history(|history| {
+            let (recent, error) = history.end();
             failed = error;
             recent
         }));
@@ -183,12 +183,12 @@ impl Books {
         failed.map_or(Ok(done), Err)
     }
 
-    fn carry_out(
+    fn execute(
         &mut self,
         disk: &mut dyn Disk,
         now: UnixTime,
         command: &DiskCommand,
-    ) -> Result<Answer, SegmentsError> {
+    ) -> Result<Response, SegmentsError> {
         let (before, mutant) = (self.records(), self.options.mutant);
         let stamp = Stamp {
             index: command.index,
@@ -198,13 +198,13 @@ impl Books {
                 command.time
             },
         };
-        let answer = match postcard::from_bytes(&command.payload) {
+        let response = match postcard::from_bytes(&command.payload) {
             Ok(Entry::Request(request)) => self.work(disk, |ledger, sessions| {
-                sessions.answer(ledger, stamp, &request, mutant)
+                sessions.respond(ledger, stamp, &request, mutant)
             })?,
             Ok(Entry::Expire) => {
                 self.work(disk, |ledger, _| ledger.expire(stamp.time))?;
-                Answer::Nothing
+                Response::Nothing
             }
             Ok(Entry::CreateAccounts(events)) => self.create(disk, stamp, |ledger| {
                 let accounts = all(events, Account::from_bytes);
@@ -229,9 +229,9 @@ impl Books {
                 if let Some(limits) = limits.first_chunk() {
                     ledger.limit(BalanceLimits::from_bytes(limits));
                 }
-                Answer::Nothing
+                Response::Nothing
             }
-            Err(_) => Answer::Nothing,
+            Err(_) => Response::Nothing,
         };
         let new = self.records() - before;
         self.archive.merge(disk, new)?;
@@ -244,7 +244,7 @@ impl Books {
             }));
             self.archive.add(disk, &part.expect("it was split off"))?;
         }
-        Ok(answer)
+        Ok(response)
     }
 
     /// Creates records without a session. `create` returns their timestamp and results.
@@ -253,9 +253,9 @@ impl Books {
         disk: &mut dyn Disk,
         stamp: Stamp,
         create: impl FnOnce(&mut Ledger<Whole<'_>>) -> (u64, Vec<u8>),
-    ) -> Result<Answer, SegmentsError> {
+    ) -> Result<Response, SegmentsError> {
         let (timestamp, body) = self.work(disk, |ledger, _| create(ledger))?;
-        Ok(Answer::Reply {
+        Ok(Response::Reply {
             commit: stamp.index,
             timestamp,
             body: body.into(),
@@ -288,12 +288,12 @@ fn write(
     sessions: &Sessions,
     mutant: Option<Mutant>,
 ) -> io::Result<()> {
-    let kept = if planted!(mutant, SessionsNotKept) {
+    let persisted = if planted!(mutant, SessionsNotKept) {
         &Sessions::default()
     } else {
         sessions
     };
-    let sessions = postcard::to_stdvec(kept).map_err(io::Error::other)?;
+    let sessions = postcard::to_stdvec(persisted).map_err(io::Error::other)?;
     sink.write_all(&(sessions.len() as u64).to_le_bytes())?;
     sink.write_all(&sessions)?;
     ledger.history().write(sink)?;
@@ -330,7 +330,7 @@ impl SegmentMachine for Books {
     }
 
     fn segments(&mut self) -> (&mut Segments, &mut Option<Version>) {
-        (self.archive.segments(), &mut self.held)
+        (self.archive.segments(), &mut self.pinned)
     }
 
     fn cached_bytes(&self) -> usize {
@@ -347,16 +347,16 @@ impl SegmentMachine for Books {
         now: UnixTime,
         commands: &[DiskCommand],
     ) -> Result<Vec<Bytes>, DiskMachineError> {
-        let mut answers = Vec::with_capacity(commands.len());
+        let mut responses = Vec::with_capacity(commands.len());
         for command in commands {
-            let answer = self.carry_out(disk, now, command);
-            let answer = answer.map_err(|error| self.files.fail(disk, &error))?;
-            let answer = postcard::to_stdvec(&answer).expect("answers encode");
-            answers.push(answer.into());
+            let response = self.execute(disk, now, command);
+            let response = response.map_err(|error| self.files.fail(disk, &error))?;
+            let response = postcard::to_stdvec(&response).expect("answers encode");
+            responses.push(response.into());
             self.applied = command.index;
         }
-        self.tell_expiry();
-        Ok(answers)
+        self.publish_expiry();
+        Ok(responses)
     }
 
     fn save(&mut self, disk: &mut dyn Disk) -> Result<(), DiskMachineError> {

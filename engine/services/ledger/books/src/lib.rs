@@ -2,11 +2,11 @@
 //! the indexed history of transfers and the sessions of TigerBeetle clients. The accounting rules are in
 //! `holdfast-ledger`; `holdfast-ledger-service` serves the ledger over HTTP and TigerBeetle's protocol.
 
-mod answer;
 mod archive;
 #[doc(hidden)]
 pub mod batches;
 mod books;
+mod execute;
 #[doc(hidden)]
 pub mod frame;
 mod mutant;
@@ -14,11 +14,11 @@ mod mutant;
 pub mod operation;
 mod sessions;
 
-#[doc(hidden)]
-pub use answer::{Answer, Entry, Request};
-pub use answer::{Change, results};
 pub use archive::Whole;
 pub use books::{Books, BooksOptions};
+pub use execute::{Change, results};
+#[doc(hidden)]
+pub use execute::{Entry, Request, Response};
 pub use mutant::Mutant;
 #[doc(hidden)]
 pub use sessions::Eviction;

@@ -1,6 +1,6 @@
 //! The protocol's operations: their body formats and their effect on a ledger.
 
-use crate::{answer::all, batches, frame::MAX_BODY_BYTES};
+use crate::{batches, execute::all, frame::MAX_BODY_BYTES};
 use holdfast_ledger::{
     Account, AccountFilter, ChangeEvent, ChangeEventsFilter, History, Ledger, MAX_RESULTS,
     QueryFilter, Transfer,
@@ -85,8 +85,8 @@ impl Operation {
                 _ => events.len() / event,
             };
         }
-        let most = results * result + batches::trailer_bytes(batches.len(), result);
-        (most <= MAX_BODY_BYTES).then_some(batches)
+        let max_bytes = results * result + batches::trailer_bytes(batches.len(), result);
+        (max_bytes <= MAX_BODY_BYTES).then_some(batches)
     }
 
     /// Executes a validated request, and returns the reply body. `time` is the timestamp of its last event.
@@ -137,27 +137,27 @@ impl Operation {
             }
             LookupAccounts => {
                 let found = ledger.lookup_accounts(&ids());
-                found.iter().for_each(|one| add(&one.to_bytes()));
+                found.iter().for_each(|record| add(&record.to_bytes()));
             }
             LookupTransfers => {
                 let found = ledger.lookup_transfers(&ids());
-                found.iter().for_each(|one| add(&one.to_bytes()));
+                found.iter().for_each(|record| add(&record.to_bytes()));
             }
             GetAccountTransfers => {
                 let found = ledger.get_account_transfers(&account());
-                found.iter().for_each(|one| add(&one.to_bytes()));
+                found.iter().for_each(|record| add(&record.to_bytes()));
             }
             GetAccountBalances => {
                 let found = ledger.get_account_balances(&account());
-                found.iter().for_each(|one| add(&one.to_bytes()));
+                found.iter().for_each(|record| add(&record.to_bytes()));
             }
             QueryAccounts => {
                 let found = ledger.query_accounts(&query());
-                found.iter().for_each(|one| add(&one.to_bytes()));
+                found.iter().for_each(|record| add(&record.to_bytes()));
             }
             QueryTransfers => {
                 let found = ledger.query_transfers(&query());
-                found.iter().for_each(|one| add(&one.to_bytes()));
+                found.iter().for_each(|record| add(&record.to_bytes()));
             }
             GetChangeEvents => unreachable!("this operation has no batches"),
         }

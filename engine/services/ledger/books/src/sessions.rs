@@ -1,6 +1,6 @@
 //! Client sessions, which deduplicate retried requests.
 
-use crate::{answer::Request, operation::REGISTER};
+use crate::{execute::Request, operation::REGISTER};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -76,7 +76,7 @@ pub(crate) enum Verdict<'a> {
 }
 
 impl Sessions {
-    pub fn judge(&self, request: &Request<'_>) -> Verdict<'_> {
+    pub fn classify(&self, request: &Request<'_>) -> Verdict<'_> {
         let Some(session) = self.0.get(&request.client) else {
             return match request.operation {
                 REGISTER => Verdict::Run,

@@ -3,18 +3,18 @@
 use crate::{Account, AccountStatus, CreateResult, History, Ledger, batch::Creation};
 
 /// Returns early with the status of the first condition that is true.
-macro_rules! refuse {
+macro_rules! reject {
     ($statuses:ident: $($condition:expr => $status:ident,)*) => {$(
         if $condition {
             return Err($statuses::$status);
         }
     )*};
 }
-pub(crate) use refuse;
+pub(crate) use reject;
 
 impl<H: History> Ledger<H> {
     pub(crate) fn create_account(&mut self, now: u64, new: &Account) -> Creation<AccountStatus> {
-        refuse! { AccountStatus:
+        reject! { AccountStatus:
             new.reserved != 0 => ReservedField,
             new.has(!Account::ALL_FLAGS) => ReservedFlag,
             new.id == 0 => IdMustNotBeZero,
@@ -25,7 +25,7 @@ impl<H: History> Ledger<H> {
         }
         let limits =
             Account::DEBITS_MUST_NOT_EXCEED_CREDITS | Account::CREDITS_MUST_NOT_EXCEED_DEBITS;
-        refuse! { AccountStatus:
+        reject! { AccountStatus:
             new.flags & limits == limits => FlagsAreMutuallyExclusive,
             new.debits_pending != 0 => DebitsPendingMustBeZero,
             new.debits_posted != 0 => DebitsPostedMustBeZero,
@@ -58,7 +58,7 @@ impl<H: History> Ledger<H> {
 
 /// Compares a new account with the existing account that has the same id.
 fn compare(old: &Account, new: &Account) -> Creation<AccountStatus> {
-    refuse! { AccountStatus:
+    reject! { AccountStatus:
         old.flags != new.flags => ExistsWithDifferentFlags,
         old.user_data_128 != new.user_data_128 => ExistsWithDifferentUserData128,
         old.user_data_64 != new.user_data_64 => ExistsWithDifferentUserData64,

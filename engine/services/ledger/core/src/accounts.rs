@@ -29,8 +29,9 @@ impl Accounts {
     }
 
     #[inline]
-    pub(crate) fn place(&self, id: u128) -> Option<u32> {
-        self.ids.find(id, |place| self.all[place as usize].id == id)
+    pub(crate) fn position(&self, id: u128) -> Option<u32> {
+        self.ids
+            .find(id, |position| self.all[position as usize].id == id)
     }
 
     /// Prefetches the accounts of `transfers` into the CPU cache.
@@ -45,7 +46,7 @@ impl Accounts {
         }
         for transfer in transfers {
             for id in [transfer.debit_account_id, transfer.credit_account_id] {
-                let account = self.ids.guess(id).map(|place| self.at(place));
+                let account = self.ids.guess(id).map(|position| self.at(position));
                 seen ^= account.map_or(0, |account| account.id as u64 ^ u64::from(account.ledger));
             }
         }
@@ -53,18 +54,18 @@ impl Accounts {
     }
 
     #[inline]
-    pub(crate) fn at(&self, place: u32) -> &Account {
-        &self.all[place as usize]
+    pub(crate) fn at(&self, position: u32) -> &Account {
+        &self.all[position as usize]
     }
 
     pub(crate) fn get(&self, id: u128) -> Option<&Account> {
-        self.place(id).map(|place| self.at(place))
+        self.position(id).map(|position| self.at(position))
     }
 
     /// Adds an account that is newer than all others.
     pub(crate) fn add(&mut self, account: Account) {
-        let place = u32::try_from(self.all.len()).expect("fewer accounts than 32 bits count");
-        self.ids.insert(account.id, place);
+        let position = u32::try_from(self.all.len()).expect("fewer accounts than 32 bits count");
+        self.ids.insert(account.id, position);
         self.add_difference(Differences::default(), Differences::of(&account));
         self.all.push(account);
     }
@@ -80,8 +81,8 @@ impl Accounts {
 
     /// Changes an account.
     #[inline(always)]
-    pub(crate) fn update(&mut self, place: u32, change: impl FnOnce(&mut Account)) {
-        let account = &mut self.all[place as usize];
+    pub(crate) fn update(&mut self, position: u32, change: impl FnOnce(&mut Account)) {
+        let account = &mut self.all[position as usize];
         let before = Differences::of(account);
         change(account);
         let after = Differences::of(account);
@@ -119,8 +120,8 @@ impl Accounts {
     /// Completes a batch: indexes its accounts for queries and returns them.
     pub(crate) fn finish(&mut self) -> &[Account] {
         let new = self.indexed..self.all.len();
-        for place in new.clone() {
-            self.fields.add(&self.all[place].keys(), place as u32);
+        for position in new.clone() {
+            self.fields.add(&self.all[position].keys(), position as u32);
         }
         self.indexed = self.all.len();
         &self.all[new]
@@ -134,12 +135,12 @@ impl Accounts {
         let to = self
             .all
             .partition_point(|account| account.timestamp <= *query.times.end());
-        let places: Box<dyn Iterator<Item = usize>> = match self.fields.shortest(&query.keys) {
+        let positions: Box<dyn Iterator<Item = usize>> = match self.fields.shortest(&query.keys) {
             Shortest::Nothing => return Vec::new(),
             Shortest::Of(list) => Box::new(list.within(from..to, query.order)),
             Shortest::All => query.order.walk(from..to),
         };
-        let accounts = places.map(|place| &self.all[place]);
+        let accounts = positions.map(|position| &self.all[position]);
         let matching = accounts.filter(|account| query.matches(&account.keys()));
         matching.take(query.limit).copied().collect()
     }

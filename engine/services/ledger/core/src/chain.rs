@@ -62,8 +62,8 @@ impl<H: History> Ledger<H> {
         self.chain.is_open = false;
         self.chain.events.clear();
         self.chain.ids.clear();
-        for (place, account) in self.chain.changed.drain(..).rev() {
-            self.accounts.update(place, |changed| *changed = account);
+        for (position, account) in self.chain.changed.drain(..).rev() {
+            self.accounts.update(position, |changed| *changed = account);
         }
         for reservation in self.chain.reservations.drain(..).rev() {
             match reservation {
@@ -77,8 +77,11 @@ impl<H: History> Ledger<H> {
 
     /// Records the event that changed two accounts. Inside a chain, it reaches the history only on commit.
     #[inline(always)]
-    pub(crate) fn record(&mut self, places: [u32; 2], transfer: Transfer, timestamp: u64) {
-        let (debit, credit) = (self.accounts.at(places[0]), self.accounts.at(places[1]));
+    pub(crate) fn record(&mut self, positions: [u32; 2], transfer: Transfer, timestamp: u64) {
+        let (debit, credit) = (
+            self.accounts.at(positions[0]),
+            self.accounts.at(positions[1]),
+        );
         assert_transfer(&transfer, debit, credit);
         assert!(
             timestamp > self.newest_transfer,
@@ -93,8 +96,8 @@ impl<H: History> Ledger<H> {
             timestamp,
             debit_account_flags: debit.flags,
             credit_account_flags: credit.flags,
-            debit_account_number: places[0],
-            credit_account_number: places[1],
+            debit_account_number: positions[0],
+            credit_account_number: positions[1],
         };
         if !event.is_expiry() {
             self.newest_transfer = timestamp;
@@ -106,11 +109,13 @@ impl<H: History> Ledger<H> {
     }
 
     #[inline(always)]
-    pub(crate) fn update_account(&mut self, place: u32, change: impl FnOnce(&mut Account)) {
+    pub(crate) fn update_account(&mut self, position: u32, change: impl FnOnce(&mut Account)) {
         if self.chain.is_open {
-            self.chain.changed.push((place, *self.accounts.at(place)));
+            self.chain
+                .changed
+                .push((position, *self.accounts.at(position)));
         }
-        self.accounts.update(place, change);
+        self.accounts.update(position, change);
     }
 
     pub(crate) fn open_reservation(&mut self, transfer: Transfer) {
@@ -132,13 +137,13 @@ impl<H: History> Ledger<H> {
     /// Looks up a transfer id in the open chain, then in the history.
     #[inline]
     pub(crate) fn find_transfer(&self, id: u128) -> Found {
-        let place = self
+        let position = self
             .chain
             .is_open
             .then(|| self.chain.ids.get(&id))
             .flatten();
-        match place {
-            Some(place) => Found::Transfer(self.chain.events[*place].transfer),
+        match position {
+            Some(position) => Found::Transfer(self.chain.events[*position].transfer),
             None => self.history.find(id),
         }
     }

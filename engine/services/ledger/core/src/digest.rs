@@ -35,7 +35,7 @@ impl Digest {
         debug_assert!(rest.is_empty(), "records are multiples of 32 bytes");
         for block in blocks {
             let (words, _) = block.as_chunks::<8>();
-            let number = |place: usize| u64::from_le_bytes(words[place]);
+            let number = |index: usize| u64::from_le_bytes(words[index]);
             left = fold(number(0) ^ KEYS[0], number(1) ^ left);
             right = fold(number(2) ^ KEYS[1], number(3) ^ right);
         }

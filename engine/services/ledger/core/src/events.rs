@@ -15,10 +15,10 @@ const VALUES: usize = 15;
 const LENGTHS: [usize; 4] = [0, 4, 8, 16];
 
 /// Maximum size of a packed event, in bytes.
-const MOST: usize = HEAD + VALUES * 16;
+const MAX_PACKED_BYTES: usize = HEAD + VALUES * 16;
 
 /// Maximum size of a chunk, in bytes.
-pub(crate) const MAX_CHUNK: usize = CHUNK * MOST;
+pub(crate) const MAX_CHUNK: usize = CHUNK * MAX_PACKED_BYTES;
 
 /// A list of events in timestamp order.
 #[derive(Clone, Debug, Default)]
@@ -59,12 +59,12 @@ impl Events {
             self.start_chunk();
         }
         let chunk = self.chunks.last_mut().expect("it was started");
-        if chunk.bytes.len() < chunk.end + MOST {
-            chunk.bytes.resize(chunk.end * 2 + MOST, 0);
+        if chunk.bytes.len() < chunk.end + MAX_PACKED_BYTES {
+            chunk.bytes.resize(chunk.end * 2 + MAX_PACKED_BYTES, 0);
         }
         chunk.starts.push(chunk.end as u32);
-        let room = chunk.bytes[chunk.end..].first_chunk_mut();
-        let (length, hash) = pack(event, room.expect("it was made"));
+        let buffer = chunk.bytes[chunk.end..].first_chunk_mut();
+        let (length, hash) = pack(event, buffer.expect("it was made"));
         chunk.end += length;
         self.digest = self.digest.wrapping_add(hash);
     }
@@ -77,7 +77,7 @@ impl Events {
             0 => (Vec::new(), Vec::new()),
             _ => (
                 Vec::with_capacity(CHUNK),
-                vec![0; before + before / 16 + MOST],
+                vec![0; before + before / 16 + MAX_PACKED_BYTES],
             ),
         };
         self.chunks.push(Chunk {
@@ -118,24 +118,24 @@ impl Events {
 
     /// Returns an event as written by [`pack`], possibly followed by other bytes.
     #[inline]
-    pub(crate) fn packed(&self, place: usize) -> &[u8] {
-        let chunk = &self.chunks[place / CHUNK];
-        &chunk.bytes[chunk.starts[place % CHUNK] as usize..]
+    pub(crate) fn packed(&self, position: usize) -> &[u8] {
+        let chunk = &self.chunks[position / CHUNK];
+        &chunk.bytes[chunk.starts[position % CHUNK] as usize..]
     }
 
-    pub(crate) fn timestamp(&self, place: usize) -> u64 {
-        u64::from_le_bytes(*self.packed(place).first_chunk().expect("it has a head"))
+    pub(crate) fn timestamp(&self, position: usize) -> u64 {
+        u64::from_le_bytes(*self.packed(position).first_chunk().expect("it has a head"))
     }
 
     #[inline]
-    pub(crate) fn id(&self, place: usize) -> u128 {
-        u128::from_le_bytes(self.packed(place)[8..24].try_into().expect("16 bytes"))
+    pub(crate) fn id(&self, position: usize) -> u128 {
+        u128::from_le_bytes(self.packed(position)[8..24].try_into().expect("16 bytes"))
     }
 
     /// Returns the numbers of an event's debit and credit accounts.
     #[inline]
-    pub(crate) fn accounts(&self, place: usize) -> (u32, u32) {
-        let accounts = u64::take(&self.packed(place)[24..32]);
+    pub(crate) fn accounts(&self, position: usize) -> (u32, u32) {
+        let accounts = u64::take(&self.packed(position)[24..32]);
         (accounts as u32, (accounts >> 32) as u32)
     }
 
@@ -155,11 +155,11 @@ impl Events {
 
 /// Writes the values of an event.
 struct Packer<'a> {
-    bytes: &'a mut [u8; MOST],
+    bytes: &'a mut [u8; MAX_PACKED_BYTES],
     end: usize,
     /// A 2-bit length code for each value.
     lengths: u32,
-    place: u32,
+    shift: u32,
     hash: Digest,
 }
 
@@ -171,10 +171,10 @@ impl Packer<'_> {
                 1 + u32::from(value > u32::MAX.into()) + u32::from(value > u64::MAX.into());
             value.put(&mut self.bytes[self.end..self.end + 16]);
             self.end += LENGTHS[length as usize];
-            self.lengths |= length << self.place;
+            self.lengths |= length << self.shift;
             self.hash.add_long(value);
         }
-        self.place += 2;
+        self.shift += 2;
     }
 
     #[inline(always)]
@@ -188,7 +188,7 @@ impl Packer<'_> {
 
 /// Packs an event, and returns its size in bytes and its hash.
 #[inline(always)]
-fn pack(event: &Event, bytes: &mut [u8; MOST]) -> (usize, u64) {
+fn pack(event: &Event, bytes: &mut [u8; MAX_PACKED_BYTES]) -> (usize, u64) {
     let transfer = &event.transfer;
     let reserved_at = if event.is_expiry() {
         transfer.timestamp
@@ -199,7 +199,7 @@ fn pack(event: &Event, bytes: &mut [u8; MOST]) -> (usize, u64) {
         bytes,
         end: HEAD,
         lengths: 0,
-        place: 0,
+        shift: 0,
         hash: Digest::default(),
     };
     packer.add(transfer.amount);
@@ -296,8 +296,8 @@ pub(crate) fn unpack(bytes: &[u8], account: impl Fn(u32) -> u128) -> Event {
         u128::from_le_bytes(number)
     };
     let lengths = number(40, 44) as u32;
-    let values: [u128; VALUES] = std::array::from_fn(|place| {
-        let (value, after) = rest.split_at(LENGTHS[(lengths >> (2 * place) & 3) as usize]);
+    let values: [u128; VALUES] = std::array::from_fn(|index| {
+        let (value, after) = rest.split_at(LENGTHS[(lengths >> (2 * index) & 3) as usize]);
         rest = after;
         // A copy of a variable length would be a function call.
         match value.len() {

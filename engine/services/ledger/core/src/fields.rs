@@ -34,14 +34,14 @@ impl Query {
     /// Returns whether a record matches the query's field values.
     pub(crate) fn matches(&self, record: &Keys) -> bool {
         let mut pairs = self.keys.iter().zip(record);
-        pairs.all(|(asked, value)| *asked == 0 || asked == value)
+        pairs.all(|(filter, value)| *filter == 0 || filter == value)
     }
 }
 
 /// For each value of a field, the positions of the records that have it, in ascending order.
 #[derive(Clone, Debug, Default)]
 struct Lists {
-    places: Positions,
+    positions: Positions,
     lists: Vec<(u128, List)>,
     /// The most recently appended list. Consecutive records often have the same ledger and code.
     last: usize,
@@ -51,32 +51,32 @@ impl Lists {
     #[inline]
     fn add(&mut self, value: u128, position: u32) {
         if self.lists.get(self.last).is_none_or(|(of, _)| *of != value) {
-            self.last = self.place(value);
+            self.last = self.find_or_insert(value);
         }
         self.lists[self.last].1.push(position);
     }
 
     #[inline]
-    fn place(&mut self, value: u128) -> usize {
+    fn find_or_insert(&mut self, value: u128) -> usize {
         let lists = &self.lists;
         let found = self
-            .places
-            .find(value, |place| lists[place as usize].0 == value);
-        found.map_or_else(|| self.start(value), |place| place as usize)
+            .positions
+            .find(value, |index| lists[index as usize].0 == value);
+        found.map_or_else(|| self.start(value), |index| index as usize)
     }
 
     #[cold]
     fn start(&mut self, value: u128) -> usize {
-        self.places.insert(value, self.lists.len() as u32);
+        self.positions.insert(value, self.lists.len() as u32);
         self.lists.push((value, List::default()));
         self.lists.len() - 1
     }
 
     /// Returns the positions of the records with `value`, or `None` if there are none.
     fn get(&self, value: u128) -> Option<&List> {
-        let holds = |place: u32| self.lists[place as usize].0 == value;
-        let place = self.places.find(value, holds)?;
-        Some(&self.lists[place as usize].1)
+        let holds = |index: u32| self.lists[index as usize].0 == value;
+        let index = self.positions.find(value, holds)?;
+        Some(&self.lists[index as usize].1)
     }
 }
 
@@ -88,9 +88,9 @@ impl Fields {
     /// Adds a record. Positions must be increasing.
     #[inline]
     pub(crate) fn add(&mut self, keys: &Keys, position: u32) {
-        for (place, lists) in self.0.iter_mut().enumerate() {
-            if keys[place] != 0 {
-                lists.add(keys[place], position);
+        for (index, lists) in self.0.iter_mut().enumerate() {
+            if keys[index] != 0 {
+                lists.add(keys[index], position);
             }
         }
     }

@@ -169,8 +169,8 @@ fn times(min: u64, max: u64) -> Option<RangeInclusive<u64>> {
     (min <= max && max <= MAX_TIMESTAMP).then_some(min..=max)
 }
 
-fn limit(limit: u32, most: usize) -> Option<usize> {
-    (limit > 0).then(|| most.min(limit as usize))
+fn limit(limit: u32, max: usize) -> Option<usize> {
+    (limit > 0).then(|| max.min(limit as usize))
 }
 
 fn order(reversed: u32) -> Order {

@@ -1,7 +1,7 @@
 //! Per-account minimum and maximum balances, in addition to the limits set by account flags.
 
 use crate::{
-    Account, History, Ledger, TransferStatus, account::refuse, digest::Digest, records::record,
+    Account, History, Ledger, TransferStatus, account::reject, digest::Digest, records::record,
 };
 use std::collections::BTreeMap;
 
@@ -38,7 +38,7 @@ fn is_at_most(sum: u128, other: u128, more: i128) -> bool {
         true => sum <= other.saturating_add(more.unsigned_abs()),
         false => other
             .checked_sub(more.unsigned_abs())
-            .is_some_and(|most| sum <= most),
+            .is_some_and(|max| sum <= max),
     }
 }
 
@@ -91,7 +91,7 @@ impl Limits {
             limits.ceiling != i128::MAX
                 && !is_at_most(credits, credit.debits_posted, limits.ceiling)
         };
-        refuse! { TransferStatus:
+        reject! { TransferStatus:
             self.0.get(&debit.id).is_some_and(falls_below) => ExceedsCredits,
             self.0.get(&credit.id).is_some_and(rises_above) => ExceedsDebits,
         }

@@ -37,12 +37,12 @@ impl List {
             let is_before = |number: &u32| (*number as usize) < end;
             self.older.partition_point(is_before) + recent.partition_point(is_before)
         };
-        let places = order.walk(before(range.start)..before(range.end));
-        places.map(|place| {
+        let indexes = order.walk(before(range.start)..before(range.end));
+        indexes.map(|index| {
             let number = self
                 .older
-                .get(place)
-                .unwrap_or_else(|| &recent[place - self.older.len()]);
+                .get(index)
+                .unwrap_or_else(|| &recent[index - self.older.len()]);
             *number as usize
         })
     }

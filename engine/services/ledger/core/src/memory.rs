@@ -120,14 +120,18 @@ impl Memory {
     }
 
     /// Returns the indexes in `range` of the transfers that may match a query, in its order.
-    fn places(&self, query: &Query, range: Range<usize>) -> Box<dyn Iterator<Item = usize> + '_> {
+    fn positions(
+        &self,
+        query: &Query,
+        range: Range<usize>,
+    ) -> Box<dyn Iterator<Item = usize> + '_> {
         let fields = self.fields.shortest(&query.keys);
         match (fields, query.account) {
             (Shortest::Nothing, _) => Box::new(iter::empty()),
             (Shortest::Of(list), Some((account, _))) if list.len() < self.count(account) => {
                 Box::new(list.within(range, query.order))
             }
-            (_, Some((account, side))) => self.places_of(account, side, range, query.order),
+            (_, Some((account, side))) => self.positions_of(account, side, range, query.order),
             (Shortest::Of(list), None) => Box::new(list.within(range, query.order)),
             (Shortest::All, None) => query.order.walk(range),
         }
@@ -139,7 +143,7 @@ impl Memory {
     }
 
     /// Returns the indexes in `range` of the transfers that involve an account.
-    fn places_of(
+    fn positions_of(
         &self,
         account: u32,
         side: Side,
@@ -156,8 +160,8 @@ impl Memory {
         });
         let listed = listed.map(|entry| entry / 2);
         let newest = order.walk(range.start.max(self.listed)..range.end);
-        let newest = newest.filter(move |place| {
-            let (debit, credit) = self.transfers.accounts(*place);
+        let newest = newest.filter(move |position| {
+            let (debit, credit) = self.transfers.accounts(*position);
             (side != Side::Credit && debit == account) || (side != Side::Debit && credit == account)
         });
         match order {
@@ -173,9 +177,9 @@ impl Memory {
             .resize_with(self.accounts.len(), List::default);
         let width = self.accounts.len().div_ceil(GROUPS) as u32;
         let mut groups = vec![Vec::new(); GROUPS];
-        for place in self.listed..self.transfers.len() {
-            let (debit, credit) = self.transfers.accounts(place);
-            let entry = place as u32 * 2;
+        for position in self.listed..self.transfers.len() {
+            let (debit, credit) = self.transfers.accounts(position);
+            let entry = position as u32 * 2;
             groups[(debit / width) as usize].push((debit, entry));
             groups[(credit / width) as usize].push((credit, entry + 1));
         }
@@ -185,8 +189,8 @@ impl Memory {
         self.listed = self.transfers.len();
     }
 
-    fn transfer(&self, place: usize) -> Event {
-        self.unpack(self.transfers.packed(place))
+    fn transfer(&self, position: usize) -> Event {
+        self.unpack(self.transfers.packed(position))
     }
 
     pub(crate) fn unpack(&self, packed: &[u8]) -> Event {
@@ -194,21 +198,21 @@ impl Memory {
     }
 
     fn end(&self, pending_id: u128) -> Option<u32> {
-        self.ends.find(pending_id, |place| {
-            let ended = match place & SECOND {
-                0 => self.transfer(place as usize).transfer.pending_id,
-                _ => self.expiries.id((place ^ SECOND) as usize),
+        self.ends.find(pending_id, |position| {
+            let ended = match position & SECOND {
+                0 => self.transfer(position as usize).transfer.pending_id,
+                _ => self.expiries.id((position ^ SECOND) as usize),
             };
             ended == pending_id
         })
     }
 
     #[inline]
-    fn place(&self, id: u128) -> Option<u32> {
-        self.ids.find(id, |place| {
-            let found = match place & SECOND {
-                0 => self.transfers.id(place as usize),
-                _ => self.burnt[(place ^ SECOND) as usize],
+    fn position(&self, id: u128) -> Option<u32> {
+        self.ids.find(id, |position| {
+            let found = match position & SECOND {
+                0 => self.transfers.id(position as usize),
+                _ => self.burnt[(position ^ SECOND) as usize],
             };
             found == id
         })
@@ -236,12 +240,12 @@ impl History for Memory {
             self.expiries.push(event);
             return;
         }
-        let place = next(self.transfers.len());
-        self.ids.insert(transfer.id, place);
+        let position = next(self.transfers.len());
+        self.ids.insert(transfer.id, position);
         if transfer.pending_id != 0 {
-            self.ends.insert(transfer.pending_id, place);
+            self.ends.insert(transfer.pending_id, position);
         }
-        self.fields.add(&transfer.keys(), place);
+        self.fields.add(&transfer.keys(), position);
         self.transfers.push(event);
         if self.transfers.len() - self.listed == LISTED_AT_ONCE {
             self.list();
@@ -256,25 +260,25 @@ impl History for Memory {
 
     #[inline]
     fn find(&self, id: u128) -> Found {
-        match self.place(id) {
+        match self.position(id) {
             None => Found::Nothing,
-            Some(place) if place & SECOND != 0 => Found::Burnt,
-            Some(place) => Found::Transfer(self.transfer(place as usize).transfer),
+            Some(position) if position & SECOND != 0 => Found::Burnt,
+            Some(position) => Found::Transfer(self.transfer(position as usize).transfer),
         }
     }
 
     fn outcome(&self, pending_id: u128) -> Option<Outcome> {
-        let place = self.end(pending_id)?;
-        if place & SECOND != 0 {
+        let position = self.end(pending_id)?;
+        if position & SECOND != 0 {
             return Some(Outcome::Expired);
         }
-        Some(Outcome::of(&self.transfer(place as usize).transfer))
+        Some(Outcome::of(&self.transfer(position as usize).transfer))
     }
 
     fn has_event_at(&self, timestamp: u64) -> bool {
         [&self.transfers, &self.expiries].into_iter().any(|events| {
-            let place = events.before(timestamp);
-            place < events.len() && events.timestamp(place) == timestamp
+            let position = events.before(timestamp);
+            position < events.len() && events.timestamp(position) == timestamp
         })
     }
 
@@ -282,8 +286,8 @@ impl History for Memory {
         let from = self.transfers.before(*query.times.start());
         let to = self.transfers.before(query.times.end().saturating_add(1));
         let events = self
-            .places(query, from..to)
-            .map(|place| self.transfer(place));
+            .positions(query, from..to)
+            .map(|position| self.transfer(position));
         let matching = events.filter(|event| query.has(event));
         matching.take(query.limit).for_each(|event| show(&event));
     }
@@ -293,8 +297,9 @@ impl History for Memory {
             self.transfers.before(*times.start()),
             self.expiries.before(*times.start()),
         );
-        let time =
-            |events: &Events, place: usize| (place < events.len()).then(|| events.timestamp(place));
+        let time = |events: &Events, position: usize| {
+            (position < events.len()).then(|| events.timestamp(position))
+        };
         for _ in 0..limit {
             let next = [
                 (
@@ -307,11 +312,11 @@ impl History for Memory {
             let next = next
                 .into_iter()
                 .filter(|(time, ..)| time.is_some_and(|time| times.contains(&time)));
-            let Some((_, events, place)) = next.min_by_key(|(time, ..)| *time) else {
+            let Some((_, events, position)) = next.min_by_key(|(time, ..)| *time) else {
                 return;
             };
-            show(&self.unpack(events.packed(*place)));
-            *place += 1;
+            show(&self.unpack(events.packed(*position)));
+            *position += 1;
         }
     }
 

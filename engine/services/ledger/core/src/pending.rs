@@ -2,7 +2,7 @@
 
 use crate::{
     Account, CreateResult, Found, History, Ledger, MAX_RESULTS, Outcome, Transfer, TransferStatus,
-    account::refuse, batch::Creation,
+    account::reject, batch::Creation,
 };
 
 /// Flags of which a posting or voiding transfer has exactly one.
@@ -11,7 +11,7 @@ const KINDS: u16 = Transfer::ALL_FLAGS & !(Transfer::LINKED | Transfer::IMPORTED
 impl<H: History> Ledger<H> {
     /// Posts or voids a reservation.
     pub(crate) fn end_pending(&mut self, now: u64, new: &Transfer) -> Creation<TransferStatus> {
-        refuse! { TransferStatus:
+        reject! { TransferStatus:
             (new.flags & KINDS).count_ones() > 1 => FlagsAreMutuallyExclusive,
             new.pending_id == 0 => PendingIdMustNotBeZero,
             new.pending_id == u128::MAX => PendingIdMustNotBeIntMax,
@@ -27,7 +27,7 @@ impl<H: History> Ledger<H> {
         };
         let is_void = new.has(Transfer::VOID_PENDING_TRANSFER);
         let new = new.completed(&pending);
-        refuse! { TransferStatus:
+        reject! { TransferStatus:
             !pending.has(Transfer::PENDING) => PendingTransferNotPending,
             new.debit_account_id != pending.debit_account_id => PendingTransferHasDifferentDebitAccountId,
             new.credit_account_id != pending.credit_account_id => PendingTransferHasDifferentCreditAccountId,
@@ -47,7 +47,7 @@ impl<H: History> Ledger<H> {
                     .get(id)
                     .is_some_and(|account| account.has(Account::CLOSED))
             };
-            refuse! { TransferStatus:
+            reject! { TransferStatus:
                 is_closed(pending.debit_account_id) => DebitAccountAlreadyClosed,
                 is_closed(pending.credit_account_id) => CreditAccountAlreadyClosed,
             }
@@ -89,20 +89,20 @@ impl<H: History> Ledger<H> {
     /// Subtracts a reservation from the pending balances, posts `posted`, and records `reason`: a transfer, or the
     /// expired reservation itself.
     fn release(&mut self, pending: &Transfer, posted: u128, reason: Transfer, timestamp: u64) {
-        let places = [pending.debit_account_id, pending.credit_account_id];
-        let places = places.map(|id| self.accounts.place(id).expect("accounts never go"));
+        let positions = [pending.debit_account_id, pending.credit_account_id];
+        let positions = positions.map(|id| self.accounts.position(id).expect("accounts never go"));
         let rest = |sum: u128| {
             let rest = sum.checked_sub(pending.amount);
             rest.expect("an open reservation is a part of the pending sums")
         };
-        self.update_account(places[0], |debit| {
+        self.update_account(positions[0], |debit| {
             debit.debits_pending = rest(debit.debits_pending);
             debit.debits_posted += posted;
             if pending.has(Transfer::CLOSING_DEBIT) {
                 debit.flags &= !Account::CLOSED;
             }
         });
-        self.update_account(places[1], |credit| {
+        self.update_account(positions[1], |credit| {
             credit.credits_pending = rest(credit.credits_pending);
             credit.credits_posted += posted;
             if pending.has(Transfer::CLOSING_CREDIT) {
@@ -110,7 +110,7 @@ impl<H: History> Ledger<H> {
             }
         });
         self.close_reservation(pending.id);
-        self.record(places, reason, timestamp);
+        self.record(positions, reason, timestamp);
     }
 }
 

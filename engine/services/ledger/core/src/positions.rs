@@ -18,7 +18,7 @@ struct Part {
     /// The length is zero or a power of two. A free slot is 0; otherwise the upper half is the hash and the lower half
     /// is the position plus 1.
     slots: Vec<u64>,
-    taken: usize,
+    occupied: usize,
 }
 
 impl Positions {
@@ -29,7 +29,7 @@ impl Positions {
     /// Returns the position of a key. `holds` checks whether the record at a position has that key.
     #[inline]
     pub(crate) fn find(&self, key: u128, holds: impl Fn(u32) -> bool) -> Option<u32> {
-        let (part, short) = place(key);
+        let (part, short) = locate(key);
         let part = self.0.get(part)?;
         let slot = part.find(short, holds)?;
         Some(position(part.slots[slot]))
@@ -41,23 +41,23 @@ impl Positions {
         if self.0.is_empty() {
             self.0.resize_with(PARTS, Part::default);
         }
-        let (part, short) = place(key);
+        let (part, short) = locate(key);
         let part = &mut self.0[part];
-        if (part.taken + 1) * 8 > part.slots.len() * 5 {
+        if (part.occupied + 1) * 8 > part.slots.len() * 5 {
             part.grow();
         }
         let entry = u64::from(short) << 32 | (u64::from(position) + 1);
         part.put(entry);
-        part.taken += 1;
+        part.occupied += 1;
     }
 
     /// Removes the entry for `key` at `position`.
     pub(crate) fn remove(&mut self, key: u128, position: u32) {
-        let (part, short) = place(key);
+        let (part, short) = locate(key);
         let part = &mut self.0[part];
         let slot = part.find(short, |found| found == position);
         part.free(slot.expect("the key is there"));
-        part.taken -= 1;
+        part.occupied -= 1;
     }
 
     /// Returns the likely position of a key, comparing only hashes. May return a false positive.
@@ -69,7 +69,7 @@ impl Positions {
     /// Prefetches a key's home slot into the CPU cache.
     #[inline]
     pub(crate) fn touch(&self, key: u128) -> u64 {
-        let (part, short) = place(key);
+        let (part, short) = locate(key);
         let slots = self.0.get(part).map_or(&[][..], |part| &part.slots);
         let home = short as usize & slots.len().wrapping_sub(1);
         slots.get(home).copied().unwrap_or_default()
@@ -136,7 +136,7 @@ impl Part {
 
 /// Returns a key's shard and the hash bits stored in its entry.
 #[inline(always)]
-fn place(key: u128) -> (usize, u32) {
+fn locate(key: u128) -> (usize, u32) {
     let hash = hash(key);
     ((hash >> 56) as usize, hash as u32)
 }

@@ -24,13 +24,13 @@ impl<H: History> Ledger<H> {
 
     /// Returns the transfers that involve an account.
     pub fn get_account_transfers(&self, filter: &AccountFilter) -> Vec<Transfer> {
-        let account = self.accounts.place(filter.account_id);
+        let account = self.accounts.position(filter.account_id);
         self.transfers(account.and_then(|account| filter.query(account)))
     }
 
     /// Returns the transfers that involve an account, with the balances after each. Does not require the history flag.
     pub fn get_account_events(&self, filter: &AccountFilter) -> Vec<Event> {
-        let account = self.accounts.place(filter.account_id);
+        let account = self.accounts.position(filter.account_id);
         self.select(account.and_then(|account| filter.query(account)), |event| {
             *event
         })
@@ -38,8 +38,8 @@ impl<H: History> Ledger<H> {
 
     /// Returns an account's balances after each of its transfers, if it has the [`HISTORY`](Account::HISTORY) flag.
     pub fn get_account_balances(&self, filter: &AccountFilter) -> Vec<AccountBalance> {
-        let account = self.accounts.place(filter.account_id);
-        let account = account.filter(|place| self.accounts.at(*place).has(Account::HISTORY));
+        let account = self.accounts.position(filter.account_id);
+        let account = account.filter(|position| self.accounts.at(*position).has(Account::HISTORY));
         let query = account.and_then(|account| filter.query(account));
         self.select(query, |event| {
             let balances = event.balances_of(filter.account_id);

@@ -54,9 +54,9 @@ impl Reservations {
         self.due.first().map(|(time, _, id)| (*time, *id))
     }
 
-    /// Counts the reservations that are due at time `by`, up to `most`.
-    pub(crate) fn count_due(&self, by: u64, most: usize) -> usize {
-        let due = self.due.iter().take(most);
+    /// Counts the reservations that are due at time `by`, up to `limit`.
+    pub(crate) fn count_due(&self, by: u64, limit: usize) -> usize {
+        let due = self.due.iter().take(limit);
         due.take_while(|(time, ..)| *time <= by).count()
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::{
     Account, CreateResult, Found, History, Ledger, MAX_TIMESTAMP, Transfer, TransferStatus,
-    account::refuse, batch::Creation,
+    account::reject, batch::Creation,
 };
 
 impl TransferStatus {
@@ -25,7 +25,7 @@ impl TransferStatus {
 impl<H: History> Ledger<H> {
     #[inline]
     pub(crate) fn create_transfer(&mut self, now: u64, new: &Transfer) -> Creation<TransferStatus> {
-        refuse! { TransferStatus:
+        reject! { TransferStatus:
             new.has(!Transfer::ALL_FLAGS) => ReservedFlag,
             new.id == 0 => IdMustNotBeZero,
             new.id == u128::MAX => IdMustNotBeIntMax,
@@ -64,7 +64,7 @@ impl<H: History> Ledger<H> {
             true => new.amount < old.amount,
             false => new.amount != old.amount,
         };
-        refuse! { TransferStatus:
+        reject! { TransferStatus:
             old.flags != new.flags => ExistsWithDifferentFlags,
             old.pending_id != new.pending_id => ExistsWithDifferentPendingId,
             old.timeout != new.timeout => ExistsWithDifferentTimeout,
@@ -87,27 +87,27 @@ impl<H: History> Ledger<H> {
     #[inline]
     fn begin(&mut self, now: u64, new: &Transfer) -> Creation<TransferStatus> {
         check_fields(new)?;
-        let debit_place = self.accounts.place(new.debit_account_id);
-        let debit_place = debit_place.ok_or(TransferStatus::DebitAccountNotFound)?;
-        let credit_place = self.accounts.place(new.credit_account_id);
-        let credit_place = credit_place.ok_or(TransferStatus::CreditAccountNotFound)?;
+        let debit_position = self.accounts.position(new.debit_account_id);
+        let debit_position = debit_position.ok_or(TransferStatus::DebitAccountNotFound)?;
+        let credit_position = self.accounts.position(new.credit_account_id);
+        let credit_position = credit_position.ok_or(TransferStatus::CreditAccountNotFound)?;
         let (debit, credit) = (
-            self.accounts.at(debit_place),
-            self.accounts.at(credit_place),
+            self.accounts.at(debit_position),
+            self.accounts.at(credit_position),
         );
-        refuse! { TransferStatus:
+        reject! { TransferStatus:
             debit.ledger != credit.ledger => AccountsMustHaveTheSameLedger,
             debit.ledger != new.ledger => TransferMustHaveTheSameLedgerAsAccounts,
         }
         if new.has(Transfer::IMPORTED) {
-            refuse! { TransferStatus:
+            reject! { TransferStatus:
                 self.regresses(new) => ImportedEventTimestampMustNotRegress,
                 new.timestamp <= debit.timestamp => ImportedEventTimestampMustPostdateDebitAccount,
                 new.timestamp <= credit.timestamp => ImportedEventTimestampMustPostdateCreditAccount,
                 new.timeout != 0 => ImportedEventTimeoutMustBeZero,
             }
         }
-        refuse! { TransferStatus:
+        reject! { TransferStatus:
             debit.has(Account::CLOSED) => DebitAccountAlreadyClosed,
             credit.has(Account::CLOSED) => CreditAccountAlreadyClosed,
         }
@@ -122,14 +122,14 @@ impl<H: History> Ledger<H> {
             true => (amount, 0),
             false => (0, amount),
         };
-        self.update_account(debit_place, |debit| {
+        self.update_account(debit_position, |debit| {
             debit.debits_pending += pending;
             debit.debits_posted += posted;
             if new.has(Transfer::CLOSING_DEBIT) {
                 debit.flags |= Account::CLOSED;
             }
         });
-        self.update_account(credit_place, |credit| {
+        self.update_account(credit_position, |credit| {
             credit.credits_pending += pending;
             credit.credits_posted += posted;
             if new.has(Transfer::CLOSING_CREDIT) {
@@ -144,7 +144,7 @@ impl<H: History> Ledger<H> {
         if new.has(Transfer::PENDING) {
             self.open_reservation(created);
         }
-        self.record([debit_place, credit_place], created, timestamp);
+        self.record([debit_position, credit_position], created, timestamp);
         Ok(CreateResult {
             timestamp,
             status: TransferStatus::Created,
@@ -176,7 +176,7 @@ impl Transfer {
 #[inline]
 fn check_fields(new: &Transfer) -> Result<(), TransferStatus> {
     let is_pending = new.has(Transfer::PENDING);
-    refuse! { TransferStatus:
+    reject! { TransferStatus:
         new.debit_account_id == 0 => DebitAccountIdMustNotBeZero,
         new.debit_account_id == u128::MAX => DebitAccountIdMustNotBeIntMax,
         new.credit_account_id == 0 => CreditAccountIdMustNotBeZero,
@@ -217,7 +217,7 @@ fn check_amount(
 ) -> Result<(), TransferStatus> {
     let overflows = |sum: u128| sum.checked_add(amount).is_none();
     if new.has(Transfer::PENDING) {
-        refuse! { TransferStatus:
+        reject! { TransferStatus:
             overflows(debit.debits_pending) => OverflowsDebitsPending,
             overflows(credit.credits_pending) => OverflowsCreditsPending,
         }
@@ -225,7 +225,7 @@ fn check_amount(
     // These sums cannot overflow: all earlier transfers passed the same checks.
     let debits = debit.debits_pending + debit.debits_posted;
     let credits = credit.credits_pending + credit.credits_posted;
-    refuse! { TransferStatus:
+    reject! { TransferStatus:
         overflows(debit.debits_posted) => OverflowsDebitsPosted,
         overflows(credit.credits_posted) => OverflowsCreditsPosted,
         overflows(debits) => OverflowsDebits,

@@ -130,7 +130,7 @@ pub(super) struct Ids {
 impl Ids {
     /// Resolves names to ids. Numbers need no lookup.
     pub async fn of<'n>(
-        asked: &RequestContext<'_>,
+        context: &RequestContext<'_>,
         names: impl IntoIterator<Item = &'n AccountName>,
     ) -> Result<Ids, Problem> {
         let names = names.into_iter().filter(|name| name.number().is_none());
@@ -140,12 +140,12 @@ impl Ids {
             if missing.is_empty() {
                 break;
             }
-            let wanted = missing.clone();
-            let execution = Execution::for_lookups(wanted.len());
-            let found = asked
+            let requested = missing.clone();
+            let execution = Execution::for_lookups(requested.len());
+            let found = context
                 .backend
                 .read_tables_as(execution, consistency, move |reader| {
-                    let found = wanted
+                    let found = requested
                         .into_iter()
                         .map(|name| Ok((id_of(reader, &name)?, name)));
                     found.collect::<Result<Vec<_>, _>>()
@@ -207,7 +207,7 @@ impl Ids {
     /// Looks up the ledgers of accounts.
     pub async fn with_ledgers<'n>(
         mut self,
-        asked: &RequestContext<'_>,
+        context: &RequestContext<'_>,
         accounts: impl Iterator<Item = &'n AccountName>,
     ) -> Result<Ids, Problem> {
         let mut missing: Vec<u128> = accounts.map(|account| self.get(account)).collect();
@@ -215,10 +215,10 @@ impl Ids {
             if missing.is_empty() {
                 break;
             }
-            let wanted = missing.clone();
-            let execution = Execution::for_lookups(wanted.len());
-            let found = read_as(asked, execution, consistency, move |ledger| {
-                ledger.lookup_accounts(&wanted)
+            let requested = missing.clone();
+            let execution = Execution::for_lookups(requested.len());
+            let found = read_as(context, execution, consistency, move |ledger| {
+                ledger.lookup_accounts(&requested)
             });
             let found = found.await?.into_iter();
             self.ledgers
@@ -241,17 +241,17 @@ impl Ids {
 }
 
 /// Resolves one account to its id.
-pub(super) async fn id(asked: &RequestContext<'_>, name: &AccountName) -> Result<u128, Problem> {
-    Ok(Ids::of(asked, [name]).await?.get(name))
+pub(super) async fn id(context: &RequestContext<'_>, name: &AccountName) -> Result<u128, Problem> {
+    Ok(Ids::of(context, [name]).await?.get(name))
 }
 
 /// Resolves many accounts to ids, for use by other services. An unknown name maps to an unused id.
 pub fn account_ids<'a>(
-    asked: &'a RequestContext<'_>,
+    context: &'a RequestContext<'_>,
     names: &'a [AccountName],
 ) -> BoxFuture<'a, Result<Vec<u128>, Problem>> {
     Box::pin(async move {
-        let ids = Ids::of(asked, names).await?;
+        let ids = Ids::of(context, names).await?;
         Ok(names.iter().map(|name| ids.get(name)).collect())
     })
 }
@@ -261,7 +261,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_as_people_write_them() {
+    fn names_are_as_users_write_them() {
         for name in ["assets:bank", "Aktiva:Kasse Süd", "1200 Bank", "é", "7"] {
             assert!(AccountName::parse(name).is_ok(), "{name}");
         }

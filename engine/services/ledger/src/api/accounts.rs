@@ -2,15 +2,15 @@
 
 use super::{
     AccountName, Number, OF_CHANGES, OF_READS, READS, Signed, WRITES, account_name,
-    booking::refused_words, create, first_code, first_ledger, limits, moment, money, read, refused,
-    tables,
+    booking::description_problem, create, creation_problem, first_code, first_ledger, limits,
+    moment, money, read, tables,
 };
 use crate::{
     Change,
     journal::{Class, Command, Journal, Named, Naming, names, naming},
 };
 use holdfast_api::{
-    Answer, Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext,
+    Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, TypedResponse,
     call::cut,
     list_request, operations,
     page::{PageRequest, Position},
@@ -175,8 +175,8 @@ impl AccountReply {
             id: Number(account.id),
             name,
             class,
-            floor: limits::told(class, limits).0,
-            ceiling: limits::told(class, limits).1,
+            floor: limits::signed_limits(class, limits).0,
+            ceiling: limits::signed_limits(class, limits).1,
             balance: balance(class, account.debits_posted, account.credits_posted),
             debits_posted: Number(account.debits_posted),
             credits_posted: Number(account.credits_posted),
@@ -196,54 +196,54 @@ impl AccountReply {
 
 impl OpenRequest {
     /// Returns the account's id, and the name to assign, if any.
-    async fn names(&self, asked: &RequestContext<'_>) -> Result<(u128, Option<&str>), Problem> {
+    async fn names(&self, context: &RequestContext<'_>) -> Result<(u128, Option<&str>), Problem> {
         let name = match (self.id.number(), &self.name) {
             (None, Some(_)) => {
-                let why = "`name` is allowed only for an account whose id is a number";
-                return Err(Problem::bad_request(why));
+                let reason = "`name` is allowed only for an account whose id is a number";
+                return Err(Problem::bad_request(reason));
             }
             (Some(_), Some(name)) if name.number().is_some() => {
                 return Err(Problem::bad_request("`name` must not be a number"));
             }
             (Some(_), None) if self.class.is_some() => {
-                let why = "an account with a `type` also needs a `name`";
-                return Err(Problem::bad_request(why));
+                let reason = "an account with a `type` also needs a `name`";
+                return Err(Problem::bad_request(reason));
             }
             (Some(_), name) => name.as_ref(),
             (None, None) => Some(&self.id),
         };
-        let id = account_name::id(asked, &self.id).await?;
+        let id = account_name::id(context, &self.id).await?;
         Ok((id, name.map(AccountName::as_str)))
     }
 }
 
 /// Rejects a name or a type that cannot be assigned to the account.
 async fn check_name(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     id: u128,
     name: &str,
     class: Option<Class>,
 ) -> Result<(), Problem> {
-    let wanted = name.to_owned();
-    let naming = tables(asked, Consistency::Linearizable, move |reader| {
-        naming(reader, id, &wanted, class)
+    let owned_name = name.to_owned();
+    let naming = tables(context, Consistency::Linearizable, move |reader| {
+        naming(reader, id, &owned_name, class)
     });
     let naming = naming
         .await?
-        .map_err(|rejection| refused_words(name, &rejection))?;
+        .map_err(|rejection| description_problem(name, &rejection))?;
     if naming == Naming::Nothing || !Class::counts_debits(class) {
         return Ok(());
     }
-    let limits = read(asked, Consistency::Linearizable, move |ledger| {
+    let limits = read(context, Consistency::Linearizable, move |ledger| {
         ledger.limits_of(id)
     });
     match limits.await? == BalanceLimits::none(id) {
         true => Ok(()),
         false => {
-            let why = "its balance limits were set before it had a type: remove them with `limit`, and set them again afterwards";
+            let reason = "its balance limits were set before it had a type: remove them with `limit`, and set them again afterwards";
             Err(Problem::new(
                 P::WrongStatus,
-                format!("`{name}` was refused: {why}"),
+                format!("`{name}` was refused: {reason}"),
             ))
         }
     }
@@ -260,7 +260,7 @@ operations! {
             Reply::json::<AccountReply>("The new or existing account."),
         )
         .taking(&[])
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .with_body::<Self>("The account.")
         .verb("open", &[]);
 
@@ -272,7 +272,7 @@ operations! {
             "Show an account with its current or historical balance",
             "The account.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("account", &[]);
 
     /// Lists accounts.
@@ -283,17 +283,17 @@ operations! {
             "List accounts with their balances",
             "A page of accounts.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("accounts", &[]),
         header: "ACCOUNT\tBALANCE\tLEDGER\tAMOUNT",
         show: show_accounts;
 }
 
-async fn open(asked: RequestContext<'_>, request: OpenRequest) -> HandlerResult<AccountReply> {
-    let (id, name) = request.names(&asked).await?;
+async fn open(context: RequestContext<'_>, request: OpenRequest) -> HandlerResult<AccountReply> {
+    let (id, name) = request.names(&context).await?;
     let class = request.class.or_else(|| name.and_then(Class::of_name));
     if let Some(name) = name {
-        check_name(&asked, id, name, class).await?;
+        check_name(&context, id, name, class).await?;
     }
     let account = Account {
         id,
@@ -306,10 +306,10 @@ async fn open(asked: RequestContext<'_>, request: OpenRequest) -> HandlerResult<
         ..Account::default()
     };
     let change = Change::Accounts(std::slice::from_ref(&account));
-    let results = create(&asked, change, CreateResult::<AccountStatus>::from_bytes).await?;
+    let results = create(&context, change, CreateResult::<AccountStatus>::from_bytes).await?;
     match results[0].status {
         AccountStatus::Created | AccountStatus::Exists => {}
-        rejection => return Err(refused("the account", rejection.name())),
+        rejection => return Err(creation_problem("the account", rejection.name())),
     }
     // Name the account last, so that a rejected request leaves it unchanged.
     if let Some(name) = name {
@@ -318,14 +318,14 @@ async fn open(asked: RequestContext<'_>, request: OpenRequest) -> HandlerResult<
             name: name.to_owned(),
             class,
         };
-        let named = asked.propose_part::<Journal>(&command).await?;
+        let named = context.propose_part::<Journal>(&command).await?;
         named
             .outcome
-            .map_err(|rejection| refused_words(name, &rejection))?;
+            .map_err(|rejection| description_problem(name, &rejection))?;
     }
-    account_of(&asked, &request.id, Consistency::Stale)
+    account_of(&context, &request.id, Consistency::Stale)
         .await
-        .map(Answer::from)
+        .map(TypedResponse::from)
 }
 
 /// Identifies an account.
@@ -344,33 +344,33 @@ pub struct AccountRequest {
 }
 
 pub(super) async fn account_of(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     name: &AccountName,
     consistency: Consistency,
 ) -> Result<AccountReply, Problem> {
-    let id = account_name::id(asked, name).await?;
-    let found = read(asked, consistency, move |ledger| {
+    let id = account_name::id(context, name).await?;
+    let found = read(context, consistency, move |ledger| {
         let account = *ledger.lookup_accounts(&[id]).first()?;
         Some((account, ledger.limits_of(id)))
     });
     let found = found.await?.ok_or_else(|| unknown(name))?;
-    told(asked, consistency, vec![found])
+    build_replies(context, consistency, vec![found])
         .await
-        .map(|mut one| one.remove(0))
+        .map(|mut replies| replies.remove(0))
 }
 
 /// Builds the replies, adding the account names.
-async fn told(
-    asked: &RequestContext<'_>,
+async fn build_replies(
+    context: &RequestContext<'_>,
     consistency: Consistency,
     accounts: Vec<(Account, BalanceLimits)>,
 ) -> Result<Vec<AccountReply>, Problem> {
     let ids: Vec<u128> = accounts.iter().map(|(account, _)| account.id).collect();
-    let names = tables(asked, consistency, move |reader| names(reader, ids));
+    let names = tables(context, consistency, move |reader| names(reader, ids));
     let mut names = names.await?;
-    let told = accounts.iter();
-    let told = told.map(|known| AccountReply::of(known, names.remove(&known.0.id)));
-    Ok(told.collect())
+    let replies = accounts.iter();
+    let replies = replies.map(|known| AccountReply::of(known, names.remove(&known.0.id)));
+    Ok(replies.collect())
 }
 
 pub(super) fn unknown(account: &impl fmt::Display) -> Problem {
@@ -403,23 +403,23 @@ pub(super) fn as_of<H: History>(ledger: &Ledger<H>, account: &Account, at: u64) 
 }
 
 async fn get_account(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: AccountRequest,
 ) -> HandlerResult<AccountReply> {
     let Some(at) = moment("at", request.at.as_deref())? else {
-        let account = account_of(&asked, &request.id, request.consistency);
-        return account.await.map(Answer::from);
+        let account = account_of(&context, &request.id, request.consistency);
+        return account.await.map(TypedResponse::from);
     };
-    let id = account_name::id(&asked, &request.id).await?;
-    let found = read(&asked, request.consistency, move |ledger| {
+    let id = account_name::id(&context, &request.id).await?;
+    let found = read(&context, request.consistency, move |ledger| {
         let account = *ledger.lookup_accounts(&[id]).first()?;
         Some((as_of(ledger, &account, at), ledger.limits_of(id)))
     });
     let found = found.await?.ok_or_else(|| unknown(&request.id))?;
-    let found = told(&asked, request.consistency, vec![found])
+    let found = build_replies(&context, request.consistency, vec![found])
         .await?
         .remove(0);
-    Ok(Answer::from(found))
+    Ok(TypedResponse::from(found))
 }
 
 list_request! {
@@ -453,7 +453,7 @@ impl Position for AccountPosition {
 }
 
 async fn accounts(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: AccountsRequest,
 ) -> HandlerResult<AccountsReply> {
     let PageRequest { limit, from } = request.page(PAGE)?;
@@ -465,7 +465,7 @@ async fn accounts(
         limit: limit as u32 + 1,
         ..QueryFilter::default()
     };
-    let found = read(&asked, request.consistency, move |ledger| {
+    let found = read(&context, request.consistency, move |ledger| {
         let accounts = ledger.query_accounts(&filter).into_iter();
         let limited = accounts.map(|account| (account, ledger.limits_of(account.id)));
         limited.collect::<Vec<_>>()
@@ -475,21 +475,24 @@ async fn accounts(
         AccountPosition(account.timestamp)
     });
     let reply = AccountsReply {
-        accounts: told(&asked, request.consistency, found).await?,
+        accounts: build_replies(&context, request.consistency, found).await?,
         next: next.clone(),
     };
-    Ok(Answer::from(reply).then(next))
+    Ok(TypedResponse::from(reply).then(next))
 }
 
 fn show_accounts(reply: &AccountsReply) -> String {
-    let row = |one: &AccountReply| {
-        let name = one.name.clone().unwrap_or_else(|| one.id.to_string());
-        let currency = money::currency(one.ledger);
-        let decimal = currency.map(|_| format!("\t{}", money::format(currency, &one.balance)));
+    let row = |account: &AccountReply| {
+        let name = account
+            .name
+            .clone()
+            .unwrap_or_else(|| account.id.to_string());
+        let currency = money::currency(account.ledger);
+        let decimal = currency.map(|_| format!("\t{}", money::format(currency, &account.balance)));
         format!(
             "{name}\t{}\t{}{}\n",
-            one.balance,
-            one.ledger,
+            account.balance,
+            account.ledger,
             decimal.unwrap_or_default()
         )
     };

@@ -5,8 +5,8 @@ use super::{
     AccountName, BookRequest,
     account_name::Ids,
     booking::{
-        Cause, create_chains, date, is_booked, number_of, number_of_transfer, refused_causes,
-        refused_words,
+        Cause, create_chains, date, description_problem, is_booked, number_of, number_of_transfer,
+        transfer_problems,
     },
     create, read, tables,
 };
@@ -91,7 +91,7 @@ async fn book_chunk(
     for (prepared, rejection) in chunk.into_iter().zip(rejections) {
         let name = prepared.description.name;
         if let Some(rejection) = rejection {
-            results[prepared.index] = Err(refused_words(&name, &rejection));
+            results[prepared.index] = Err(description_problem(&name, &rejection));
         } else {
             accepted.push((prepared.index, name));
             chains.push(prepared.transfers);
@@ -104,7 +104,7 @@ async fn book_chunk(
         .zip(created)
         .filter_map(|((index, name), result)| Some((index, (format!("`{name}`"), result.err()?))))
         .unzip();
-    let problems = refused_causes(context, &causes).await;
+    let problems = transfer_problems(context, &causes).await;
     for (index, problem) in indexes.into_iter().zip(problems) {
         results[index] = Err(problem);
     }
@@ -310,7 +310,7 @@ async fn propose_all(
 
     // Querying the members instead would delay every batch while one of them is unreachable.
     let version = context.backend.tables.required_version().await;
-    let version = version.map_err(|error| context.backend.not_carried_out(error))?;
+    let version = version.map_err(|error| context.backend.not_applied(error))?;
     if version < Batches::SINCE {
         for command in &commands {
             outcomes.push(context.propose_part::<Journal>(command).await?.outcome);
@@ -320,7 +320,7 @@ async fn propose_all(
 
     for batch in chunks(commands, MAX_BATCH_BYTES, size) {
         let applied = context.propose_part::<Batches>(&batch).await?.outcome;
-        outcomes.extend(applied.map_err(|rejection| refused_words("batch", &rejection))?);
+        outcomes.extend(applied.map_err(|rejection| description_problem("batch", &rejection))?);
     }
     Ok(outcomes)
 }

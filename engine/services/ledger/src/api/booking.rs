@@ -1,6 +1,6 @@
 //! Stores multi-posting transactions as linked transfers, whose ids are derived from the transaction id.
 
-use super::{accounts::balance, create, ledger, read, refused, tables};
+use super::{accounts::balance, create, creation_problem, ledger, read, tables};
 use crate::{
     Change, Mutant,
     journal::{DAY, Dated, Description, Journal, JournalError, Named, described, names},
@@ -257,27 +257,27 @@ fn existing<H: History>(
 
 /// Records a transaction's description and creates its transfers. Idempotent. Returns whether it is new.
 pub(super) async fn book(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     description: Description,
     transfers: Vec<Transfer>,
 ) -> Result<Result<bool, Cause>, Problem> {
     let (id, name) = (description.id, description.name.clone());
     let command = crate::journal::Command::Describe(description);
-    let told = asked.propose_part::<Journal>(&command).await?;
-    let closed = told
+    let described = context.propose_part::<Journal>(&command).await?;
+    let closed = described
         .outcome
-        .map_err(|rejection| refused_words(&name, &rejection))?;
+        .map_err(|rejection| description_problem(&name, &rejection))?;
     if let Some(day) = closed {
         // The description predates the closing of the period. Accept this only as a retry of a booked transaction.
-        let found = read(asked, Consistency::Linearizable, move |ledger| {
+        let found = read(context, Consistency::Linearizable, move |ledger| {
             is_booked(ledger, id)
         });
         if !found.await? {
-            return Err(refused_words(&name, &JournalError::Closed(day)));
+            return Err(description_problem(&name, &JournalError::Closed(day)));
         }
     }
-    let made = create_all(asked, transfers).await?;
-    Ok(made.map(|results| results[0].status == TransferStatus::Created))
+    let created = create_all(context, transfers).await?;
+    Ok(created.map(|results| results[0].status == TransferStatus::Created))
 }
 
 /// The error message for a day in a closed period.
@@ -290,26 +290,26 @@ pub fn is_of_closed_period(problem: &Problem) -> bool {
 }
 
 /// Builds the problem for a rejected name or description.
-pub(super) fn refused_words(what: &str, rejection: &JournalError) -> Problem {
+pub(super) fn description_problem(name: &str, rejection: &JournalError) -> Problem {
     let words = match rejection {
         JournalError::Closed(day) => format!("{CLOSED} {}", date(*day)),
         other => other.to_string(),
     };
-    Problem::new(P::WrongStatus, format!("`{what}` was refused: {words}"))
+    Problem::new(P::WrongStatus, format!("`{name}` was refused: {words}"))
 }
 
 /// Builds the problem for a rejected transfer or transaction, identified by `name`.
-pub(super) async fn refused_cause(
-    asked: &RequestContext<'_>,
+pub(super) async fn transfer_problem(
+    context: &RequestContext<'_>,
     name: &str,
     cause: &Cause,
 ) -> Problem {
     let causes = [(name.to_owned(), *cause)];
-    refused_causes(asked, &causes).await.remove(0)
+    transfer_problems(context, &causes).await.remove(0)
 }
 
 /// Builds the problems for rejected transfers or transactions, each identified by its name.
-pub(super) async fn refused_causes(
+pub(super) async fn transfer_problems(
     context: &RequestContext<'_>,
     causes: &[(String, Cause)],
 ) -> Vec<Problem> {
@@ -347,7 +347,7 @@ fn rejection(known: &BTreeMap<u128, Named>, name: &str, cause: &Cause) -> Proble
         let words = format!("the balance of `{account}` would be beyond its limit ({status})");
         return Problem::new(P::WrongStatus, format!("{name} was refused: {words}"));
     }
-    refused(name, status.name())
+    creation_problem(name, status.name())
 }
 
 /// Returns the name of an account, or else its number.
@@ -373,18 +373,19 @@ impl Words {
     /// Reads the metadata. It is written before the events but replicated separately, so unless the read is
     /// linearizable it may be missing for a just-booked transaction.
     pub async fn of(
-        asked: &RequestContext<'_>,
+        context: &RequestContext<'_>,
         consistency: Consistency,
         events: &[Event],
     ) -> Result<Words, Problem> {
         let transfers = || events.iter().map(|event| event.transfer);
-        let accounts = transfers().flat_map(|one| [one.debit_account_id, one.credit_account_id]);
+        let accounts = transfers()
+            .flat_map(|transfer| [transfer.debit_account_id, transfer.credit_account_id]);
         let accounts: BTreeSet<u128> = accounts.collect();
         let transactions: BTreeSet<u128> = transfers()
             .flat_map(|transfer| description_numbers(&transfer))
             .collect();
         let execution = Execution::for_lookups(accounts.len() + transactions.len());
-        asked
+        context
             .backend
             .read_tables_as(execution, consistency, move |reader| {
                 Ok(Words {
@@ -453,22 +454,29 @@ mod tests {
     fn transfers_move_what_the_postings_say() {
         let debits = [side(1, 1, 700), side(2, 1, 300), side(3, 2, 5)];
         let credits = [side(4, 1, 950), side(5, 1, 50), side(6, 2, 5)];
-        let made = transfers(9, 1, &debits, &credits).expect("they are equal");
+        let created = transfers(9, 1, &debits, &credits).expect("they are equal");
         for (sides, is_debit) in [(debits, true), (credits, false)] {
             for side in sides {
-                let own = made.iter().filter(|transfer| {
+                let own = created.iter().filter(|transfer| {
                     let account = match is_debit {
                         true => transfer.debit_account_id,
                         false => transfer.credit_account_id,
                     };
                     (account, transfer.ledger) == (side.account, side.ledger)
                 });
-                assert_eq!(own.map(|one| one.amount).sum::<u128>(), side.amount);
+                assert_eq!(
+                    own.map(|transfer| transfer.amount).sum::<u128>(),
+                    side.amount
+                );
             }
         }
-        let (last, others) = made.split_last().expect("there are some");
-        assert!(others.iter().all(|one| one.has(Transfer::LINKED)) && last.flags == 0);
-        assert!(made.iter().all(|one| transaction_of(one) == Some(9)));
+        let (last, others) = created.split_last().expect("there are some");
+        assert!(others.iter().all(|transfer| transfer.has(Transfer::LINKED)) && last.flags == 0);
+        assert!(
+            created
+                .iter()
+                .all(|transfer| transaction_of(transfer) == Some(9))
+        );
         assert_eq!(transfers(9, 1, &debits[..2], &credits), None);
         assert_eq!(transfers(9, 1, &debits[1..], &credits), None);
     }

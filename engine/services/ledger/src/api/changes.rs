@@ -7,7 +7,7 @@ use super::{
     transfers::{PAGE, TransferKind, TransferReply, Transfers},
 };
 use holdfast_api::{
-    Answer, HandlerResult, RequestContext,
+    HandlerResult, RequestContext, TypedResponse,
     call::cut,
     list_request, operations,
     page::{PageRequest, Position},
@@ -68,20 +68,20 @@ operations! {
             "List the transfers of all accounts in order, optionally after a given time",
             "A page of changes.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("changes", &[]),
         header: "TIME\tID\tDEBIT\tCREDIT\tAMOUNT\tKIND",
         show: show_changes;
 }
 
 async fn changes(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: ChangesRequest,
 ) -> HandlerResult<ChangesReply> {
     let PageRequest { limit, from } = request.page(PAGE)?;
     let after = moment("after", request.after.as_deref())?.unwrap_or(0);
     let after = from.map_or(after, |ChangePosition(last)| last.max(after));
-    let found = read(&asked, request.consistency, move |ledger| {
+    let found = read(&context, request.consistency, move |ledger| {
         let mut found = Vec::new();
         let mut show = |event: &Event| found.push(*event);
         if after < MAX_TIMESTAMP {
@@ -92,7 +92,7 @@ async fn changes(
     });
     let mut found = found.await?;
     let next = cut(&mut found, limit, |event| ChangePosition(event.timestamp));
-    let words = Words::of(&asked, request.consistency, &found).await?;
+    let words = Words::of(&context, request.consistency, &found).await?;
     let changes = found.iter().map(|event| ChangeReply {
         at: Exact(event.timestamp).to_string(),
         ran_out: event.is_expiry(),
@@ -102,23 +102,23 @@ async fn changes(
         changes: changes.collect(),
         next: next.clone(),
     };
-    Ok(Answer::from(reply).then(next))
+    Ok(TypedResponse::from(reply).then(next))
 }
 
 fn show_changes(reply: &ChangesReply) -> String {
-    let row = |one: &ChangeReply| {
+    let row = |change: &ChangeReply| {
         let TransferReply {
             id, amount, kind, ..
-        } = &one.transfer;
-        let [debit, credit] = one.transfer.accounts();
-        let kind = match (one.ran_out, kind) {
+        } = &change.transfer;
+        let [debit, credit] = change.transfer.accounts();
+        let kind = match (change.ran_out, kind) {
             (true, _) => "expired",
             (false, TransferKind::Final) => "",
             (false, TransferKind::Pending) => "reserved",
             (false, TransferKind::Post) => "posted",
             (false, TransferKind::Void) => "voided",
         };
-        format!("{}\t{id}\t{debit}\t{credit}\t{amount}\t{kind}\n", one.at)
+        format!("{}\t{id}\t{debit}\t{credit}\t{amount}\t{kind}\n", change.at)
     };
     reply.changes.iter().map(row).collect()
 }

@@ -48,16 +48,16 @@ pub(super) struct Export {
 impl Export {
     /// Loads the accounts. `at` is the timestamp of the last transfer, if an earlier page has fixed it.
     pub async fn begin(
-        asked: &RequestContext<'_>,
+        context: &RequestContext<'_>,
         format: ExportFormat,
         at: Option<u64>,
     ) -> Result<Export, Problem> {
-        let sums = sums(asked, 0, None).await?;
-        let names = tables(asked, Consistency::Linearizable, |reader| {
+        let sums = sums(context, 0, None).await?;
+        let names = tables(context, Consistency::Linearizable, |reader| {
             chart(reader, usize::MAX >> 1)
         });
         let names = names.await?;
-        let (mut accounts, mut taken) = (BTreeMap::new(), BTreeSet::new());
+        let (mut accounts, mut used_names) = (BTreeMap::new(), BTreeSet::new());
         for account in sums.accounts {
             let known = shown(&names, account.id);
             let class = names.get(&account.id).and_then(|named| named.class);
@@ -66,9 +66,9 @@ impl Export {
                 ExportFormat::Hledger => format!("accounts:{known}"),
                 ExportFormat::Beancount => for_beancount(&known, class),
             };
-            if !taken.insert(name.clone()) {
+            if !used_names.insert(name.clone()) {
                 name = format!("{name}-{}", account.id);
-                taken.insert(name.clone());
+                used_names.insert(name.clone());
             }
             let exported = Exported {
                 name,
@@ -94,7 +94,7 @@ impl Export {
         let ledgers: BTreeSet<u32> = self
             .accounts
             .values()
-            .map(|one| one.account.ledger)
+            .map(|exported| exported.account.ledger)
             .collect();
         match self.format {
             ExportFormat::Hledger => {
@@ -109,11 +109,11 @@ impl Export {
             }
             ExportFormat::Beancount => line("option \"title\" \"Books\"".to_owned()),
         }
-        for one in self.accounts.values() {
-            let unit = self.unit(one.account.ledger);
-            line(match (self.format, one.class) {
-                (ExportFormat::Beancount, _) => format!("1970-01-01 open {} {unit}", one.name),
-                (ExportFormat::Hledger, None) => format!("account {}", one.name),
+        for exported in self.accounts.values() {
+            let unit = self.unit(exported.account.ledger);
+            line(match (self.format, exported.class) {
+                (ExportFormat::Beancount, _) => format!("1970-01-01 open {} {unit}", exported.name),
+                (ExportFormat::Hledger, None) => format!("account {}", exported.name),
                 (ExportFormat::Hledger, Some(class)) => {
                     let kind = match class {
                         Class::Asset => 'A',
@@ -122,7 +122,7 @@ impl Export {
                         Class::Income => 'R',
                         Class::Expense => 'X',
                     };
-                    format!("account {}  ; type: {kind}", one.name)
+                    format!("account {}  ; type: {kind}", exported.name)
                 }
             });
         }
@@ -130,16 +130,16 @@ impl Export {
     }
 
     /// Formats a transaction.
-    pub fn transaction(&self, told: &TransactionReply) -> String {
+    pub fn transaction(&self, reply: &TransactionReply) -> String {
         let mut text = String::new();
-        let (day, id) = (&told.date, &told.id);
-        let described = told.description.replace(char::is_control, " ");
+        let (day, id) = (&reply.date, &reply.id);
+        let described = reply.description.replace(char::is_control, " ");
         let written = match self.format {
             ExportFormat::Hledger => {
                 // `)` would end the code, and `;` the description.
                 let (id, described) = (id.replace(')', "]"), described.replace(';', ","));
                 // The query `not:tag:period-end` excludes closing entries from a report.
-                let end = if told.ends_period {
+                let end = if reply.ends_period {
                     "  ; period-end:"
                 } else {
                     ""
@@ -147,7 +147,11 @@ impl Export {
                 writeln!(text, "\n{day} ({id}) {described}{end}")
             }
             ExportFormat::Beancount => {
-                let end = if told.ends_period { " #period-end" } else { "" };
+                let end = if reply.ends_period {
+                    " #period-end"
+                } else {
+                    ""
+                };
                 writeln!(
                     text,
                     "\n{day} * {}{end}\n  transaction: {}",
@@ -157,7 +161,7 @@ impl Export {
             }
         };
         written.expect("a string takes what is written");
-        for (number, (name, note)) in told.notes.iter().enumerate() {
+        for (number, (name, note)) in reply.notes.iter().enumerate() {
             let note = format!("{name}: {note}").replace(char::is_control, " ");
             let written = match self.format {
                 // A comma ends the value of a tag.
@@ -166,7 +170,7 @@ impl Export {
             };
             written.expect("a string takes what is written");
         }
-        for posting in &told.postings {
+        for posting in &reply.postings {
             let PostingReply {
                 account,
                 ledger,
@@ -185,10 +189,10 @@ impl Export {
     /// Formats the balance assertions that follow the last transaction, whose date is `latest`.
     pub async fn balances(
         &self,
-        asked: &RequestContext<'_>,
+        context: &RequestContext<'_>,
         latest: u32,
     ) -> Result<String, Problem> {
-        let sums = sums(asked, 0, Some(self.until)).await?;
+        let sums = sums(context, 0, Some(self.until)).await?;
         let sums = sums
             .accounts
             .into_iter()
@@ -265,11 +269,11 @@ fn for_beancount(name: &str, class: Option<Class>) -> String {
     if parts.len() > 1 && class.is_some() && Class::of_name(parts[0]) == class {
         parts.remove(0);
     }
-    let mut made = root.to_owned();
+    let mut converted = root.to_owned();
     for part in parts {
-        made += &format!(":{}", beancount_segment(part));
+        converted += &format!(":{}", beancount_segment(part));
     }
-    made
+    converted
 }
 
 /// Converts a nonempty segment. Beancount accepts all characters outside ASCII, but a segment that does not start with a

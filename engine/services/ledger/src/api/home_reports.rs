@@ -11,7 +11,7 @@ use super::{
     translation::home_books,
 };
 use holdfast_api::{
-    Answer, HandlerResult, Problem, ProblemKind, RequestContext, Typed, operations,
+    HandlerResult, Problem, ProblemKind, RequestContext, Typed, TypedResponse, operations,
     table::Operation,
 };
 use schemars::JsonSchema;
@@ -59,7 +59,7 @@ operations! {
     AnyTrialBalance: BalancesRequest => WithCurrency<TrialBalanceReply>, at TrialBalanceReport::PATH,
         by |context, request| balances::<TrialBalanceReport>(context, request, trial_balance_of),
         Operation::read::<Self>("ledgerTrialBalance", READS, "Show the trial balance", "The trial balance.")
-            .refusing(ERRORS)
+            .with_errors(ERRORS)
             .verb("trial-balance", &[]),
         show: TrialBalanceReport::show;
 
@@ -67,14 +67,14 @@ operations! {
     AnyBalanceSheet: BalancesRequest => WithCurrency<BalanceSheetReply>, at BalanceSheetReport::PATH,
         by |context, request| balances::<BalanceSheetReport>(context, request, balance_sheet_of),
         Operation::read::<Self>("ledgerBalanceSheet", READS, "Show the balance sheet", "The balance sheet.")
-            .refusing(ERRORS)
+            .with_errors(ERRORS)
             .verb("balance-sheet", &[]),
         show: BalanceSheetReport::show;
 
     /// [`IncomeReport`], or the same in the home currency.
     AnyIncome: PeriodRequest => WithCurrency<IncomeReply>, at IncomeReport::PATH, by income,
         Operation::read::<Self>("ledgerIncomeStatement", READS, "Show the income statement for a period", "The income statement.")
-            .refusing(ERRORS)
+            .with_errors(ERRORS)
             .verb("income-statement", &[]),
         show: IncomeReport::show;
 }
@@ -96,7 +96,7 @@ async fn balances<T: Typed<Request = ReportRequest>>(
     }
     check_no_ledger(ledger)?;
     let books = home_books(&context, day("date", date.as_deref())?, true).await?;
-    Ok(Answer::from(report(&books)))
+    Ok(TypedResponse::from(report(&books)))
 }
 
 async fn income(
@@ -126,5 +126,5 @@ async fn income(
             }
         }
     }
-    Ok(Answer::from(income_of(&books)))
+    Ok(TypedResponse::from(income_of(&books)))
 }

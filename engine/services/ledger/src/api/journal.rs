@@ -9,7 +9,7 @@ use super::{
     transactions::TransactionReply,
 };
 use holdfast_api::{
-    Answer, Consistency, HandlerResult, Problem, RequestContext, list_request, operations,
+    Consistency, HandlerResult, Problem, RequestContext, TypedResponse, list_request, operations,
     page::{PageRequest, Position},
     table::Operation,
 };
@@ -58,12 +58,12 @@ impl Position for JournalPosition {
 /// Reads up to `limit` transactions booked between `from` and `until`, inclusive. Also returns the start of the next
 /// page, if there may be one.
 pub(super) async fn page(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     (from, until): (u64, u64),
     limit: usize,
     consistency: Consistency,
 ) -> Result<(Vec<TransactionReply>, Option<u64>), Problem> {
-    let read = read(asked, consistency, move |ledger| {
+    let read = read(context, consistency, move |ledger| {
         let mut events = Vec::new();
         let mut show = |event: &Event| events.push(*event);
         if from <= until {
@@ -75,7 +75,7 @@ pub(super) async fn page(
     });
     let (groups, next) = group(&read.await?, from..=until, limit);
     let events: Vec<Event> = groups.iter().flatten().copied().collect();
-    let words = Words::of(asked, consistency, &events).await?;
+    let words = Words::of(context, consistency, &events).await?;
     let transactions = groups
         .iter()
         .map(|events| TransactionReply::of(events, &words));
@@ -136,7 +136,7 @@ operations! {
             "List all transactions in booking order",
             "A page of the journal.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("journal", &[]),
         show: show_journal;
 
@@ -148,13 +148,13 @@ operations! {
             "Export the journal for hledger or beancount, with balance assertions",
             "A chunk of the file.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("export", &[]),
         show: |reply| reply.text.clone();
 }
 
 async fn journal(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: JournalRequest,
 ) -> HandlerResult<JournalReply> {
     let PageRequest { limit, from } = request.page(PAGE)?;
@@ -162,18 +162,21 @@ async fn journal(
     let from = from.map_or(since, |JournalPosition(from)| from.max(since));
     let until = moment("until", request.until.as_deref())?;
     let until = until.map_or(MAX_TIMESTAMP, |until| until.saturating_sub(1));
-    let found = page(&asked, (from, until), limit, request.consistency);
+    let found = page(&context, (from, until), limit, request.consistency);
     let (transactions, next) = found.await?;
     let next = next.map(|next| JournalPosition(next).to_cursor());
     let reply = JournalReply {
         transactions,
         next: next.clone(),
     };
-    Ok(Answer::from(reply).then(next))
+    Ok(TypedResponse::from(reply).then(next))
 }
 
 fn show_journal(reply: &JournalReply) -> String {
-    let texts = reply.transactions.iter().map(|one| one.text() + "\n");
+    let texts = reply
+        .transactions
+        .iter()
+        .map(|transaction| transaction.text() + "\n");
     texts.collect()
 }
 
@@ -213,19 +216,19 @@ impl Position for ExportPosition {
 }
 
 async fn export_journal(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: ExportRequest,
 ) -> HandlerResult<ExportReply> {
     let cursor = request.cursor.as_deref();
     let cursor = cursor.map(ExportPosition::of_cursor).transpose()?;
     let at = cursor.as_ref().map(|position| position.until);
-    let export = Export::begin(&asked, request.format, at).await?;
+    let export = Export::begin(&context, request.format, at).await?;
     let mut text = match cursor {
         Some(_) => String::new(),
         None => export.head(),
     };
-    let (from, latest) = cursor.map_or((0, 0), |one| (one.from, one.latest));
-    let found = page(&asked, (from, export.until), PAGE, Consistency::Stale);
+    let (from, latest) = cursor.map_or((0, 0), |position| (position.from, position.latest));
+    let found = page(&context, (from, export.until), PAGE, Consistency::Stale);
     let (transactions, next) = found.await?;
     let mut latest = latest;
     for transaction in &transactions {
@@ -240,7 +243,7 @@ async fn export_journal(
             latest,
         }),
         None => {
-            text += &export.balances(&asked, latest).await?;
+            text += &export.balances(&context, latest).await?;
             None
         }
     };
@@ -249,7 +252,7 @@ async fn export_journal(
         text,
         next: next.clone(),
     };
-    Ok(Answer::from(reply).then(next))
+    Ok(TypedResponse::from(reply).then(next))
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use crate::{
     journal::{Class, names},
 };
 use holdfast_api::{
-    Answer, Consistency, HandlerResult, Problem, RequestContext, operations,
+    Consistency, HandlerResult, Problem, RequestContext, TypedResponse, operations,
     table::{Operation, Reply},
 };
 use holdfast_ledger::BalanceLimits;
@@ -44,7 +44,7 @@ fn turned(class: Option<Class>, floor: Option<i128>, ceiling: Option<i128>) -> [
 }
 
 /// Returns an account's floor and ceiling in the sign convention of its type.
-pub(super) fn told(
+pub(super) fn signed_limits(
     class: Option<Class>,
     limits: &BalanceLimits,
 ) -> (Option<Signed>, Option<Signed>) {
@@ -67,14 +67,14 @@ operations! {
             ),
         )
         .taking(&[])
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .with_body::<Self>("The limits.")
         .verb("limit", &[]);
 }
 
-async fn limit(asked: RequestContext<'_>, request: LimitRequest) -> HandlerResult<AccountReply> {
-    let id = account_name::id(&asked, &request.id).await?;
-    let found = read(&asked, Consistency::Linearizable, move |ledger| {
+async fn limit(context: RequestContext<'_>, request: LimitRequest) -> HandlerResult<AccountReply> {
+    let id = account_name::id(&context, &request.id).await?;
+    let found = read(&context, Consistency::Linearizable, move |ledger| {
         !ledger.lookup_accounts(&[id]).is_empty()
     });
     if !found.await? {
@@ -84,20 +84,20 @@ async fn limit(asked: RequestContext<'_>, request: LimitRequest) -> HandlerResul
     if request.floor.zip(request.ceiling).is_some_and(is_turned) {
         return Err(Problem::bad_request("`floor` must not be above `ceiling`"));
     }
-    let named = tables(&asked, Consistency::Linearizable, move |reader| {
+    let named = tables(&context, Consistency::Linearizable, move |reader| {
         names(reader, [id])
     });
     let class = named.await?.remove(&id).and_then(|named| named.class);
-    let [floor, ceiling] = [request.floor, request.ceiling].map(|one| one.map(|one| one.0));
+    let [floor, ceiling] = [request.floor, request.ceiling].map(|bound| bound.map(|bound| bound.0));
     let [floor, ceiling] = turned(class, floor, ceiling);
-    let known = asked.backend.tables.require(SINCE).await;
-    known.map_err(|error| asked.backend.not_carried_out(error))?;
+    let known = context.backend.tables.require(SINCE).await;
+    known.map_err(|error| context.backend.not_applied(error))?;
     let limits = BalanceLimits {
         floor: floor.unwrap_or(i128::MIN),
         ceiling: ceiling.unwrap_or(i128::MAX),
         ..BalanceLimits::none(id)
     };
-    propose(&asked, Change::Limits(limits)).await?;
-    let account = account_of(&asked, &request.id, Consistency::Stale);
-    account.await.map(Answer::from)
+    propose(&context, Change::Limits(limits)).await?;
+    let account = account_of(&context, &request.id, Consistency::Stale);
+    account.await.map(TypedResponse::from)
 }

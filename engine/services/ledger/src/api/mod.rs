@@ -145,8 +145,8 @@ fn first_code() -> u16 {
 }
 
 /// Returns this node's ledger handle.
-fn ledger<'a>(asked: &'a RequestContext<'_>) -> Result<&'a LedgerHandle, Problem> {
-    let ledger = asked.parts.get::<LedgerHandle>().ok_or_else(|| {
+fn ledger<'a>(context: &'a RequestContext<'_>) -> Result<&'a LedgerHandle, Problem> {
+    let ledger = context.parts.get::<LedgerHandle>().ok_or_else(|| {
         let detail = "the ledger is disabled on this node: set `ledger.enabled = true`";
         Problem::new(P::NotFound, detail)
     })?;
@@ -158,11 +158,11 @@ fn ledger<'a>(asked: &'a RequestContext<'_>) -> Result<&'a LedgerHandle, Problem
 
 /// Runs a read on the ledger, with access to its full history.
 async fn read<T: Send + 'static>(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     consistency: Consistency,
     read: impl FnOnce(&Ledger<Whole<'_>>) -> T + Send + 'static,
 ) -> Result<T, Problem> {
-    read_as(asked, Execution::Blocking, consistency, read).await
+    read_as(context, Execution::Blocking, consistency, read).await
 }
 
 async fn read_as<T: Send + 'static>(
@@ -179,35 +179,35 @@ async fn read_as<T: Send + 'static>(
 
 /// Runs a read on the tables of names and descriptions.
 async fn tables<T: Send + 'static>(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     consistency: Consistency,
     read: impl FnOnce(Reader<'_>) -> Result<T, SqlError> + Send + 'static,
 ) -> Result<T, Problem> {
-    asked.backend.read_tables(consistency, read).await
+    context.backend.read_tables(consistency, read).await
 }
 
 /// Replicates a change and returns the ledger's response.
-async fn propose(asked: &RequestContext<'_>, change: Change<'_>) -> Result<Bytes, Problem> {
-    asked.backend.begin_proposal()?;
-    let ledger = ledger(asked)?;
-    let answer = ledger.propose(&asked.backend.host, change).await;
-    answer.map_err(|error| asked.backend.not_proposed(error))
+async fn propose(context: &RequestContext<'_>, change: Change<'_>) -> Result<Bytes, Problem> {
+    context.backend.begin_proposal()?;
+    let ledger = ledger(context)?;
+    let response = ledger.propose(&context.backend.host, change).await;
+    response.map_err(|error| context.backend.not_proposed(error))
 }
 
 /// Creates accounts or transfers. Returns a result for each.
 async fn create<T>(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     change: Change<'_>,
     result: impl Fn(&[u8; 16]) -> Option<T>,
 ) -> Result<Vec<T>, Problem> {
-    let answer = propose(asked, change).await?;
-    let results = crate::results(&answer, result);
+    let response = propose(context, change).await?;
+    let results = crate::results(&response, result);
     results
         .ok_or_else(|| Problem::new(P::Internal, "the ledger gives another answer than expected"))
 }
 
-/// Returns the problem for a record that was not created. `what` names the record.
-fn refused(what: &str, status: &str) -> Problem {
+/// Returns the problem for a record that was not created. `label` names the record.
+fn creation_problem(label: &str, status: &str) -> Problem {
     let kind = match status {
         _ if status.ends_with("not_found") => P::NotFound,
         _ if status.contains("must") || status.contains("reserved") => P::BadRequest,
@@ -232,10 +232,10 @@ fn refused(what: &str, status: &str) -> Problem {
                 Some(field) => format!("its id has been used with another `{field}`"),
                 None => other.replace('_', " "),
             };
-            return Problem::new(kind, format!("{what} was refused: {words}"));
+            return Problem::new(kind, format!("{label} was refused: {words}"));
         }
     };
-    Problem::new(kind, format!("{what} was refused: {words} ({status})"))
+    Problem::new(kind, format!("{label} was refused: {words} ({status})"))
 }
 
 /// Parses an optional time parameter: an RFC 3339 timestamp or a date.

@@ -89,17 +89,17 @@ impl Amount {
         let currency = currency(ledger).ok_or_else(|| {
             format!("ledger {ledger} is not a currency, so its amounts must be integers")
         })?;
-        let (code, places) = (currency.code(), decimals(currency));
+        let (code, scale) = (currency.code(), decimals(currency));
         let number = text.strip_suffix(code).map_or(&**text, str::trim_end);
         let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
 
-        let digits = format!("{whole}{fraction:0<places$}");
+        let digits = format!("{whole}{fraction:0<scale$}");
         let is_valid = !whole.is_empty()
-            && fraction.len() <= places
+            && fraction.len() <= scale
             && digits.bytes().all(|byte| byte.is_ascii_digit());
         let minor = digits.parse().ok().filter(|_| is_valid);
         minor.map(Number).ok_or_else(|| {
-            format!("`{text}` must be an amount in {code} with at most {places} decimals")
+            format!("`{text}` must be an amount in {code} with at most {scale} decimals")
         })
     }
 }

@@ -4,7 +4,7 @@ use super::{
     AccountName, OF_CHANGES, WRITES,
     account_name::id,
     accounts::unknown,
-    booking::{self, Side, date, number_of, refused_cause, refused_words, sum},
+    booking::{self, Side, date, description_problem, number_of, sum, transfer_problem},
     dated::accounts_on,
     day, first_code, money, read,
     reports::{Books, Line, books},
@@ -97,7 +97,7 @@ operations! {
             Reply::json::<ClosedPeriod>("The books are closed."),
         )
         .taking(&[])
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .with_body::<Self>("The equity account that receives the net income, and whether to ignore the checks.")
         .verb("close-period", &[]);
 
@@ -111,7 +111,7 @@ operations! {
             Reply::json::<ClosedPeriod>("The books are closed."),
         )
         .taking(&[])
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .with_body::<Self>("The equity account that receives the net income of the period.")
         .verb("close", &[]);
 
@@ -139,7 +139,7 @@ impl Period {
         };
         let today = context.backend.host.unix_time().as_nanos() / DAY;
         if u64::from(last) >= today {
-            return Err(refused_words(last_day, &JournalError::NotOver));
+            return Err(description_problem(last_day, &JournalError::NotOver));
         }
         Ok(Period { last, equity })
     }
@@ -201,7 +201,7 @@ impl Period {
         }
         let command = Command::Close { day: last };
         let closed = context.propose_part::<Journal>(&command).await?.outcome;
-        let closed = closed.map_err(|rejection| refused_words(&date(last), &rejection))?;
+        let closed = closed.map_err(|rejection| description_problem(&date(last), &rejection))?;
         if let Some(equity) = equity {
             let rest = end_period(context, last, equity.id, equity.ledger).await?;
             transaction = rest.or(transaction);
@@ -228,8 +228,8 @@ async fn equity_account(
     });
     let class = named.await?.remove(&id).and_then(|named| named.class);
     if class != Some(Class::Equity) {
-        let why = format!("`into` must be an equity account, and `{name}` is not");
-        return Err(Problem::bad_request(why));
+        let reason = format!("`into` must be an equity account, and `{name}` is not");
+        return Err(Problem::bad_request(reason));
     }
     Ok(account)
 }
@@ -312,14 +312,14 @@ async fn end_period(
             // This id was rejected earlier, or was booked with different balances.
             Err(cause) if cause.status == TransferStatus::IdAlreadyFailed => {}
             Err(cause) if cause.status.name().starts_with("exists") => {}
-            Err(cause) => return Err(refused_cause(context, &name, &cause).await),
+            Err(cause) => return Err(transfer_problem(context, &name, &cause).await),
         }
     }
-    let why = format!(
+    let reason = format!(
         "could not book the closing entry for {} after {MAX_ENDINGS} attempts",
         date(last)
     );
-    Err(Problem::new(P::WrongStatus, why))
+    Err(Problem::new(P::WrongStatus, reason))
 }
 
 /// Returns the debits and credits that zero the income and expense accounts. `equity` receives the difference.

@@ -6,7 +6,7 @@ use crate::journal::{
     rates::{self, RateCommand, Rates},
 };
 use holdfast_api::{
-    Answer, Consistency, HandlerResult, Problem, RequestContext, list_request, operations,
+    Consistency, HandlerResult, Problem, RequestContext, TypedResponse, list_request, operations,
     page::{Page, Position},
     table::{Operation, Reply},
 };
@@ -110,7 +110,7 @@ operations! {
     /// Reads the home currency.
     GetHomeCurrency: HomeCurrencyRequest => HomeCurrency, at "/v1/ledger/home-currency", by get_home,
         Operation::read::<Self>("ledgerHomeCurrency", READS, "Show the home currency", "The home currency.")
-            .refusing(OF_READS)
+            .with_errors(OF_READS)
             .verb("home-currency", &[]),
         show: show_home;
 
@@ -123,7 +123,7 @@ operations! {
             "Set the currency of exchange differences and of reports with `home`",
             Reply::json::<HomeCurrency>("The home currency."),
         )
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .with_body::<Self>("The currency.")
         .verb("set-home-currency", &[("currency", "")]),
         show: show_home;
@@ -131,7 +131,7 @@ operations! {
     /// Lists exchange rates.
     ListRates: RatesRequest => Page<RateReply>, at "/v1/ledger/rates", by list,
         Operation::read::<Self>("ledgerRates", READS, "List the exchange rates", "A page of rates, by currency and date.")
-            .refusing(OF_READS)
+            .with_errors(OF_READS)
             .verb("rates", &[]),
         header: "CURRENCY\tDATE\tRATE",
         show: |page| page.items.iter().map(show_rate).collect();
@@ -145,7 +145,7 @@ operations! {
             "Set the value of a currency in the home currency, from a date",
             Reply::json::<RateReply>("The rate."),
         )
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .with_body::<Self>("The rate.")
         .verb("set-rate", &[]),
         show: show_rate;
@@ -159,7 +159,7 @@ operations! {
             "Delete an exchange rate",
             Reply::nothing("The rate was deleted."),
         )
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .verb("delete-rate", &[]),
         show: |()| "deleted\n".to_owned();
 }
@@ -180,7 +180,7 @@ async fn propose<T>(
     ledger(context)?;
     let applied = context.propose::<Rates>(&command).await?;
     applied.outcome?;
-    Ok(Answer::from(reply).replayed(applied.replayed))
+    Ok(TypedResponse::from(reply).replayed(applied.replayed))
 }
 
 async fn get_home(
@@ -189,7 +189,7 @@ async fn get_home(
 ) -> HandlerResult<HomeCurrency> {
     ledger(&context)?;
     let currency = tables(&context, request.consistency, rates::home_currency).await?;
-    Ok(Answer::from(HomeCurrency { currency }))
+    Ok(TypedResponse::from(HomeCurrency { currency }))
 }
 
 async fn set_home(
@@ -219,7 +219,7 @@ async fn list(
         date: rate.date,
         rate: rate.rate,
     });
-    Ok(Page::answer((rates.collect(), next)))
+    Ok(Page::response((rates.collect(), next)))
 }
 
 async fn closed_until(context: &RequestContext<'_>) -> Result<Option<Date>, Problem> {

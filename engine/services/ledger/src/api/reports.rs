@@ -11,7 +11,8 @@ use super::{
 };
 use crate::journal::{Class, chart, closed_until};
 use holdfast_api::{
-    Answer, Consistency, HandlerResult, Problem, RequestContext, operations, table::Operation,
+    Consistency, HandlerResult, Problem, RequestContext, TypedResponse, operations,
+    table::Operation,
 };
 use iso_currency::Currency;
 use schemars::JsonSchema;
@@ -47,10 +48,10 @@ pub(super) async fn books(
     with_endings: bool,
 ) -> Result<Books, Problem> {
     let accounts = accounts_on(context, ledger.unwrap_or(0), until, with_endings).await?;
-    let ledgers: BTreeSet<u32> = accounts.iter().map(|one| one.ledger).collect();
+    let ledgers: BTreeSet<u32> = accounts.iter().map(|item| item.ledger).collect();
     if ledger.is_none() && ledgers.len() > 1 {
-        let why = format!("`ledger` is required because there are several: {ledgers:?}");
-        return Err(Problem::bad_request(why));
+        let reason = format!("`ledger` is required because there are several: {ledgers:?}");
+        return Err(Problem::bad_request(reason));
     }
     let metadata = tables(context, Consistency::Linearizable, move |reader| {
         Ok((chart(reader, usize::MAX >> 1)?, closed_until(reader)?))
@@ -64,7 +65,7 @@ pub(super) async fn books(
         credits: account.credits_posted,
     });
     let mut lines: Vec<Line> = lines.collect();
-    lines.sort_by(|one, other| (one.class, &one.name).cmp(&(other.class, &other.name)));
+    lines.sort_by(|item, other| (item.class, &item.name).cmp(&(other.class, &other.name)));
     Ok(Books {
         lines,
         ledger: ledger.or(ledgers.first().copied()),
@@ -137,7 +138,7 @@ operations! {
             "Show the trial balance",
             "The trial balance.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("trial-balance", &[]),
         show: show_trial_balance;
 
@@ -149,7 +150,7 @@ operations! {
             "Show the balance sheet",
             "The balance sheet.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("balance-sheet", &[]),
         show: show_balance_sheet;
 
@@ -161,7 +162,7 @@ operations! {
             "Show the income statement for a period",
             "The income statement.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("income-statement", &[]),
         show: show_income;
 
@@ -184,7 +185,7 @@ async fn trial_balance(
 ) -> HandlerResult<WithCurrency<TrialBalanceReply>> {
     let until = day("date", request.date.as_deref())?;
     let books = books(&context, request.ledger, until, true).await?;
-    Ok(Answer::from(trial_balance_of(&books)))
+    Ok(TypedResponse::from(trial_balance_of(&books)))
 }
 
 pub(super) fn trial_balance_of(books: &Books) -> WithCurrency<TrialBalanceReply> {
@@ -318,7 +319,7 @@ async fn balance_sheet(
 ) -> HandlerResult<WithCurrency<BalanceSheetReply>> {
     let until = day("date", request.date.as_deref())?;
     let books = books(&context, request.ledger, until, true).await?;
-    Ok(Answer::from(balance_sheet_of(&books)))
+    Ok(TypedResponse::from(balance_sheet_of(&books)))
 }
 
 pub(super) fn balance_sheet_of(
@@ -409,7 +410,7 @@ async fn income(
             }
         }
     }
-    Ok(Answer::from(income_of(&period)))
+    Ok(TypedResponse::from(income_of(&period)))
 }
 
 pub(super) fn income_of(Books { lines, ledger, .. }: &Books) -> WithCurrency<IncomeReply> {

@@ -7,7 +7,7 @@ use super::{
     transfers::{TransferReply, event_of},
 };
 use holdfast_api::{
-    Answer, HandlerResult, RequestContext,
+    HandlerResult, RequestContext, TypedResponse,
     call::cut,
     operations,
     page::{ListRequest, PageRequest, Position},
@@ -46,19 +46,19 @@ operations! {
             "List open reservations: pending transfers that are neither posted nor voided",
             "A page of reservations.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("reservations", &[]),
         header: "ID\tDEBIT\tCREDIT\tAMOUNT\tEXPIRES",
         show: show_reservations;
 }
 
 async fn reservations(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: ListRequest,
 ) -> HandlerResult<ReservationsReply> {
     let PageRequest { limit, from } = request.page(PAGE)?;
     let from = from.map_or(0, |ReservationPosition(last)| last + 1);
-    let found = read(&asked, request.consistency, move |ledger| {
+    let found = read(&context, request.consistency, move |ledger| {
         let open = ledger.open_reservations(from).take(limit + 1);
         let events = open.filter_map(|transfer| event_of(ledger, transfer.id));
         events.collect::<Vec<_>>()
@@ -67,20 +67,23 @@ async fn reservations(
     let next = cut(&mut found, limit, |event| {
         ReservationPosition(event.transfer.id)
     });
-    let words = Words::of(&asked, request.consistency, &found).await?;
+    let words = Words::of(&context, request.consistency, &found).await?;
     let open = found.iter().map(|event| TransferReply::of(event, &words));
     let reply = ReservationsReply {
         reservations: open.collect(),
         next: next.clone(),
     };
-    Ok(Answer::from(reply).then(next))
+    Ok(TypedResponse::from(reply).then(next))
 }
 
 fn show_reservations(reply: &ReservationsReply) -> String {
-    let row = |one: &TransferReply| {
-        let until = one.expires_at.as_deref().unwrap_or_default();
-        let [debit, credit] = one.accounts();
-        format!("{}\t{debit}\t{credit}\t{}\t{until}\n", one.id, one.amount)
+    let row = |transfer: &TransferReply| {
+        let until = transfer.expires_at.as_deref().unwrap_or_default();
+        let [debit, credit] = transfer.accounts();
+        format!(
+            "{}\t{debit}\t{credit}\t{}\t{until}\n",
+            transfer.id, transfer.amount
+        )
     };
     reply.reservations.iter().map(row).collect()
 }

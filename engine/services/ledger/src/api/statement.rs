@@ -11,7 +11,7 @@ use super::{
     transfers::{PAGE, TransferKind, kind},
 };
 use holdfast_api::{
-    Answer, HandlerResult, RequestContext,
+    HandlerResult, RequestContext, TypedResponse,
     call::cut,
     list_request, operations,
     page::{PageRequest, Position},
@@ -92,8 +92,12 @@ impl StatementEntry {
             kind: kind(transfer),
             other_account_id: Number(other),
             other_account: words.name(other),
-            transaction: words.transaction(transfer).map(|told| told.name.clone()),
-            description: words.description(transfer).map(|told| told.text.clone()),
+            transaction: words
+                .transaction(transfer)
+                .map(|description| description.name.clone()),
+            description: words
+                .description(transfer)
+                .map(|description| description.text.clone()),
             change: match kind(transfer) {
                 TransferKind::Pending | TransferKind::Void => "0".to_owned(),
                 _ => balance(class, debits, credits),
@@ -121,7 +125,7 @@ operations! {
             "Show an account statement with the running balance",
             "A page of the statement.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("statement", &[]),
         header: "TIME\tID\tCOUNTERPART\tCHANGE\tBALANCE\tKIND\tAMOUNT\tTOTAL\tDESCRIPTION",
         show: show_statement;
@@ -132,14 +136,14 @@ operations! {
 }
 
 async fn statement(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: StatementRequest,
 ) -> HandlerResult<WithCurrency<StatementReply>> {
     let PageRequest { limit, from } = request.page(PAGE)?;
     let after = from.map_or(0, |EntryPosition(last)| last + 1);
     let since = moment("from", request.from.as_deref())?.unwrap_or(0);
     let until = moment("until", request.until.as_deref())?;
-    let id = id(&asked, &request.id).await?;
+    let id = id(&context, &request.id).await?;
     let filter = AccountFilter {
         account_id: id,
         timestamp_min: since.max(after),
@@ -148,47 +152,47 @@ async fn statement(
         flags: AccountFilter::DEBITS | AccountFilter::CREDITS,
         ..AccountFilter::default()
     };
-    let found = read(&asked, request.consistency, move |ledger| {
+    let found = read(&context, request.consistency, move |ledger| {
         let account = ledger.lookup_accounts(&[id]).pop()?;
         Some((account.ledger, ledger.get_account_events(&filter)))
     });
     let (ledger, mut found) = found.await?.ok_or_else(|| unknown(&request.id))?;
     let next = cut(&mut found, limit, |event| EntryPosition(event.timestamp));
-    let words = Words::of(&asked, request.consistency, &found).await?;
+    let words = Words::of(&context, request.consistency, &found).await?;
     let entries = found.iter();
     let entries = entries.map(|event| StatementEntry::of(event, id, &words));
     let reply = StatementReply {
         entries: entries.collect(),
         next: next.clone(),
     };
-    Ok(Answer::from(WithCurrency::new(reply, Some(ledger))).then(next))
+    Ok(TypedResponse::from(WithCurrency::new(reply, Some(ledger))).then(next))
 }
 
 fn show_statement(reply: &WithCurrency<StatementReply>) -> String {
     let (currency, reply) = (reply.unit(), &reply.report);
-    let row = |one: &StatementEntry| {
-        let kind = match one.kind {
+    let row = |entry: &StatementEntry| {
+        let kind = match entry.kind {
             TransferKind::Final => String::new(),
-            TransferKind::Pending => format!("{} reserved", one.amount),
+            TransferKind::Pending => format!("{} reserved", entry.amount),
             TransferKind::Post => "posted".to_owned(),
             TransferKind::Void => "voided".to_owned(),
         };
-        let other = one.other_account.clone();
-        let other = other.unwrap_or_else(|| one.other_account_id.to_string());
-        let id = one
+        let other = entry.other_account.clone();
+        let other = other.unwrap_or_else(|| entry.other_account_id.to_string());
+        let id = entry
             .transaction
             .clone()
-            .unwrap_or_else(|| one.id.to_string());
+            .unwrap_or_else(|| entry.id.to_string());
         let StatementEntry {
             created_at,
             change,
             balance,
             ..
-        } = one;
+        } = entry;
         let mut row = format!("{created_at}\t{id}\t{other}\t{change}\t{balance}\t{kind}");
         if currency.is_some() {
             let [change, balance] = [change, balance].map(|amount| money::format(currency, amount));
-            let text = one.description.as_deref().unwrap_or_default();
+            let text = entry.description.as_deref().unwrap_or_default();
             row += &format!(
                 "\t{change}\t{balance}\t{}",
                 text.replace(char::is_control, " ")

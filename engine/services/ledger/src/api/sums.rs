@@ -24,11 +24,11 @@ pub(super) struct Sums {
 /// # Errors
 /// Fails if there are too many accounts.
 pub(super) async fn sums(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     ledger: u32,
     at: Option<u64>,
 ) -> Result<Sums, Problem> {
-    let found = read(asked, Consistency::Linearizable, move |books| {
+    let found = read(context, Consistency::Linearizable, move |books| {
         let newest = books.query_transfers(&QueryFilter {
             limit: 1,
             flags: QueryFilter::REVERSED,
@@ -53,8 +53,8 @@ pub(super) async fn sums(
     });
     let (mut accounts, newest) = found.await?;
     if accounts.len() > MAX_ACCOUNTS {
-        let why = format!("reports and exports support at most {MAX_ACCOUNTS} accounts");
-        return Err(Problem::new(P::TooLarge, why));
+        let reason = format!("reports and exports support at most {MAX_ACCOUNTS} accounts");
+        return Err(Problem::new(P::TooLarge, reason));
     }
     let Some(at) = at.filter(|at| *at < newest) else {
         return Ok(Sums {
@@ -66,7 +66,7 @@ pub(super) async fn sums(
     // Read in chunks, because each read blocks all other use of the ledger.
     for some in accounts.chunks_mut(AT_ONCE) {
         let present = some.to_vec();
-        let past = read(asked, Consistency::Stale, move |books| {
+        let past = read(context, Consistency::Stale, move |books| {
             let past = present.iter().map(|account| as_of(books, account, at));
             past.collect::<Vec<_>>()
         });

@@ -5,8 +5,8 @@ use super::{
     account_name::Ids,
     accounts::unknown,
     booking::{
-        self, MAX_PARTS, Side, Words, date, moves, number_of, parts, refused_cause, shown, sum,
-        transaction_of,
+        self, MAX_PARTS, Side, Words, date, moves, number_of, parts, shown, sum, transaction_of,
+        transfer_problem,
     },
     day, first_code, ledger,
     money::{self, Amount},
@@ -100,7 +100,7 @@ impl BookAmountsRequest {
         let convert = |side: &str, amounts: BTreeMap<String, Amount>| {
             let posting = |(name, amount): (String, Amount)| {
                 let invalid =
-                    |why: &str| Problem::bad_request(format!("`{side}`, `{name}`: {why}"));
+                    |reason: &str| Problem::bad_request(format!("`{side}`, `{name}`: {reason}"));
                 let minor = match amount {
                     Amount::Minor(_) if has_decimals => {
                         return Err(invalid(
@@ -113,7 +113,7 @@ impl BookAmountsRequest {
                         let ledger = ids
                             .ledger(ids.get(&account))
                             .ok_or_else(|| unknown(&account))?;
-                        amount.minor(ledger).map_err(|why| invalid(&why))?
+                        amount.minor(ledger).map_err(|reason| invalid(&reason))?
                     }
                 };
                 Ok((name, minor))
@@ -212,19 +212,20 @@ impl BookRequest {
                 )));
             }
             for (name, amount) in amounts {
-                let wrong = |why: &str| Problem::bad_request(format!("`{side}`, `{name}`: {why}"));
+                let invalid =
+                    |reason: &str| Problem::bad_request(format!("`{side}`, `{name}`: {reason}"));
                 if amount.is_zero() {
-                    return Err(wrong("the amount must be greater than 0"));
+                    return Err(invalid("the amount must be greater than 0"));
                 }
-                names.push((AccountName::parse(name).map_err(wrong)?, amount.0));
+                names.push((AccountName::parse(name).map_err(invalid)?, amount.0));
             }
         }
         if names.len() > MAX_PARTS {
-            let why = format!(
+            let reason = format!(
                 "a transaction can have at most {MAX_PARTS} postings, got {}",
                 names.len()
             );
-            return Err(Problem::bad_request(why));
+            return Err(Problem::bad_request(reason));
         }
         let (mut seen, mut sides) = (BTreeSet::new(), Vec::new());
         for (name, amount) in &names {
@@ -232,8 +233,8 @@ impl BookRequest {
             // Reject before writing anything, so that the id can be reused once the account is open.
             let ledger = ids.ledger(id).ok_or_else(|| unknown(name))?;
             if !seen.insert(id) {
-                let why = format!("account `{name}` is listed twice");
-                return Err(Problem::bad_request(why));
+                let reason = format!("account `{name}` is listed twice");
+                return Err(Problem::bad_request(reason));
             }
             sides.push(Side {
                 account: id,
@@ -251,9 +252,9 @@ impl BookRequest {
         let firsts = names
             .zip(sides)
             .filter(|(_, side)| seen.insert(side.ledger));
-        let places = firsts.map(|(name, side)| format!("`{name}` is in ledger {}", side.ledger));
-        let places = Vec::from_iter(places.take(4)).join(", ");
-        format!("in each ledger, debits and credits must be equal: {places}")
+        let locations = firsts.map(|(name, side)| format!("`{name}` is in ledger {}", side.ledger));
+        let locations = Vec::from_iter(locations.take(4)).join(", ");
+        format!("in each ledger, debits and credits must be equal: {locations}")
     }
 }
 
@@ -310,21 +311,26 @@ impl TransactionReply {
         let credits = postings(events, words, |event| event.transfer.credit_account_id);
         let debits = debits.map(|(posting, debit)| PostingReply { debit, ..posting });
         let credits = credits.map(|(posting, credit)| PostingReply { credit, ..posting });
-        let told = words.transaction(&first.transfer);
-        let told_day = words
+        let details = words.transaction(&first.transfer);
+        let described_day = words
             .description(&first.transfer)
             .and_then(|description| description.day);
         TransactionReply {
-            id: told.map_or_else(|| first.transfer.id.to_string(), |told| told.name.clone()),
-            date: date(told_day.unwrap_or((first.timestamp / DAY) as u32)),
+            id: details.map_or_else(
+                || first.transfer.id.to_string(),
+                |details| details.name.clone(),
+            ),
+            date: date(described_day.unwrap_or((first.timestamp / DAY) as u32)),
             description: words
                 .description(&first.transfer)
-                .map(|told| told.text.clone())
+                .map(|details| details.text.clone())
                 .unwrap_or_default(),
-            notes: told.map(|told| told.notes.clone()).unwrap_or_default(),
+            notes: details
+                .map(|details| details.notes.clone())
+                .unwrap_or_default(),
             postings: debits.chain(credits).collect(),
             booked_at: Exact(first.timestamp).to_string(),
-            ends_period: told.is_some_and(|told| told.ends_period),
+            ends_period: details.is_some_and(|details| details.ends_period),
             reversed_by: None,
         }
     }
@@ -336,16 +342,19 @@ impl TransactionReply {
         for (name, note) in &self.notes {
             writeln!(text, "    ; {name}: {note}").expect("a string takes what is written");
         }
-        let names = self.postings.iter().map(|one| one.account.chars().count());
+        let names = self
+            .postings
+            .iter()
+            .map(|posting| posting.account.chars().count());
         let width = names.max().unwrap_or(0);
-        for one in &self.postings {
-            let (side, amount) = match one.credit.is_zero() {
-                true => ("debit", one.debit),
-                false => ("credit", one.credit),
+        for posting in &self.postings {
+            let (side, amount) = match posting.credit.is_zero() {
+                true => ("debit", posting.debit),
+                false => ("credit", posting.credit),
             };
-            let currency = money::currency(one.ledger);
+            let currency = money::currency(posting.ledger);
             let amount = money::format(currency, amount);
-            let (account, balance) = (&one.account, money::format(currency, &one.balance));
+            let (account, balance) = (&posting.account, money::format(currency, &posting.balance));
             writeln!(
                 text,
                 "    {account:width$}  {side:6} {amount:>12}  balance {balance}"
@@ -403,8 +412,8 @@ fn find<H: History>(ledger: &Ledger<H>, id: &str) -> Vec<Event> {
         return parts;
     }
     let transfer = id.parse().ok().and_then(|id| event_of(ledger, id));
-    let is_alone = |event: &Event| moves(event) && transaction_of(&event.transfer).is_none();
-    transfer.filter(is_alone).into_iter().collect()
+    let is_standalone = |event: &Event| moves(event) && transaction_of(&event.transfer).is_none();
+    transfer.filter(is_standalone).into_iter().collect()
 }
 
 /// Returns the id for an attempt to reverse a transaction.
@@ -417,12 +426,12 @@ fn reversal(id: &str, attempt: u32) -> String {
 
 /// Reads a transaction with its events, and whether it was reversed.
 async fn transaction(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     id: &str,
     consistency: Consistency,
 ) -> Result<(TransactionReply, Vec<Event>), Problem> {
-    let (name, wanted) = (id.to_owned(), id.to_owned());
-    let tried = tables(asked, consistency, move |reader| {
+    let (name, requested) = (id.to_owned(), id.to_owned());
+    let tried = tables(context, consistency, move |reader| {
         let mut tried = Vec::new();
         for attempt in 1..=MAX_REVERSALS {
             let id = reversal(&name, attempt);
@@ -434,9 +443,9 @@ async fn transaction(
         Ok(tried)
     });
     let mut tried = tried.await?.into_iter();
-    let found = read(asked, consistency, move |ledger| {
+    let found = read(context, consistency, move |ledger| {
         let reversed = tried.find(|id| !parts(ledger, number_of(id)).is_empty());
-        (find(ledger, &wanted), reversed)
+        (find(ledger, &requested), reversed)
     });
     let (events, reversed_by) = found.await?;
     if events.is_empty() {
@@ -445,7 +454,7 @@ async fn transaction(
             format!("transaction `{id}` not found"),
         ));
     }
-    let words = Words::of(asked, consistency, &events).await?;
+    let words = Words::of(context, consistency, &events).await?;
     let reply = TransactionReply {
         reversed_by,
         ..TransactionReply::of(&events, &words)
@@ -464,7 +473,7 @@ operations! {
             Reply::json::<TransactionReply>("The new or existing transaction."),
         )
         .taking(&[])
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .with_body::<Self>("The transaction.")
         .verb("book", &[("notes", "note")]),
         show: |reply| reply.text();
@@ -480,7 +489,7 @@ operations! {
             "Show a transaction",
             "The transaction.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("transaction", &[]),
         show: |reply| reply.text();
 
@@ -494,15 +503,18 @@ operations! {
             Reply::json::<TransactionReply>("The new or existing reversal."),
         )
         .taking(&[])
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .verb("reverse", &[]),
         show: |reply| reply.text();
 }
 
-async fn book(asked: RequestContext<'_>, request: BookRequest) -> HandlerResult<TransactionReply> {
+async fn book(
+    context: RequestContext<'_>,
+    request: BookRequest,
+) -> HandlerResult<TransactionReply> {
     let accounts: Vec<AccountName> = request.accounts().collect();
-    let ids = Ids::resolve(&asked, accounts.iter()).await?;
-    book_resolved(asked, request, &ids).await
+    let ids = Ids::resolve(&context, accounts.iter()).await?;
+    book_resolved(context, request, &ids).await
 }
 
 async fn book_amounts(
@@ -520,28 +532,30 @@ async fn book_amounts(
 }
 
 async fn book_resolved(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: BookRequest,
     ids: &Ids,
 ) -> HandlerResult<TransactionReply> {
     let (description, transfers) = request.prepare(ids)?;
     let (number, execution) = (description.id, Execution::for_lookups(transfers.len()));
-    let is_new = match booking::book(&asked, description, transfers).await? {
+    let is_new = match booking::book(&context, description, transfers).await? {
         Ok(is_new) => is_new,
-        Err(cause) => return Err(refused_cause(&asked, &format!("`{}`", request.id), &cause).await),
+        Err(cause) => {
+            return Err(transfer_problem(&context, &format!("`{}`", request.id), &cause).await);
+        }
     };
     if is_new {
         // It had no reversal when it was booked.
-        let events = read_as(&asked, execution, Consistency::Stale, move |ledger| {
+        let events = read_as(&context, execution, Consistency::Stale, move |ledger| {
             parts(ledger, number)
         });
         let events = events.await?;
         if !events.is_empty() {
-            let words = Words::of(&asked, Consistency::Stale, &events).await?;
+            let words = Words::of(&context, Consistency::Stale, &events).await?;
             return Ok(TransactionReply::of(&events, &words).into());
         }
     }
-    let booked = transaction(&asked, &request.id, Consistency::Stale);
+    let booked = transaction(&context, &request.id, Consistency::Stale);
     booked.await.map(|(reply, _)| reply.into())
 }
 
@@ -557,10 +571,10 @@ pub struct TransactionRequest {
 }
 
 async fn get_transaction(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: TransactionRequest,
 ) -> HandlerResult<TransactionReply> {
-    let found = transaction(&asked, &request.id, request.consistency);
+    let found = transaction(&context, &request.id, request.consistency);
     found.await.map(|(reply, _)| reply.into())
 }
 
@@ -573,17 +587,17 @@ pub struct ReverseRequest {
 }
 
 async fn reverse(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: ReverseRequest,
 ) -> HandlerResult<TransactionReply> {
-    let found = transaction(&asked, &request.id, Consistency::Linearizable);
+    let found = transaction(&context, &request.id, Consistency::Linearizable);
     let (original, events) = found.await?;
-    let is_blind = planted!(ledger(&asked)?.mutant, ReversedAgain);
+    let is_blind = planted!(ledger(&context)?.mutant, ReversedAgain);
     if let Some(by) = original.reversed_by.filter(|_| !is_blind) {
-        let known = transaction(&asked, &by, Consistency::Stale);
+        let known = transaction(&context, &by, Consistency::Stale);
         return known.await.map(|(reply, _)| reply.into());
     }
-    let today = (asked.backend.host.unix_time().as_nanos() / DAY) as u32;
+    let today = (context.backend.host.unix_time().as_nanos() / DAY) as u32;
     // A closing entry is reversed on its own date. Other transactions are never reversed before their date.
     let day = day("date", Some(&original.date))?;
     let day = day.filter(|day| original.ends_period || *day > today);
@@ -601,7 +615,7 @@ async fn reverse(
     for attempt in 1..=MAX_REVERSALS {
         let mut id = reversal(&request.id, attempt);
         if is_blind {
-            id += &asked.backend.host.now().as_nanos().to_string();
+            id += &context.backend.host.now().as_nanos().to_string();
         }
         let description = Description {
             id: number_of(&id),
@@ -614,21 +628,21 @@ async fn reverse(
         let code = events[0].transfer.code;
         let transfers = booking::transfers(description.id, code, &debits, &credits);
         let transfers = transfers.expect("a transaction is balanced, and so is its opposite");
-        match booking::book(&asked, description, transfers).await? {
+        match booking::book(&context, description, transfers).await? {
             Ok(_) => {
-                let booked = transaction(&asked, &id, Consistency::Stale);
+                let booked = transaction(&context, &id, Consistency::Stale);
                 return booked.await.map(|(reply, _)| reply.into());
             }
             // This attempt was rejected earlier, and can never succeed.
             Err(cause) if cause.status == TransferStatus::IdAlreadyFailed => {}
             Err(cause) => {
-                return Err(refused_cause(&asked, &format!("`{id}`"), &cause).await);
+                return Err(transfer_problem(&context, &format!("`{id}`"), &cause).await);
             }
         }
     }
-    let why = format!(
+    let reason = format!(
         "`{}` cannot be reversed: {MAX_REVERSALS} attempts were rejected",
         request.id
     );
-    Err(Problem::new(P::WrongStatus, why))
+    Err(Problem::new(P::WrongStatus, reason))
 }

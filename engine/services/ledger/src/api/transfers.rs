@@ -3,12 +3,13 @@
 use super::{
     AccountName, Number, OF_CHANGES, OF_READS, READS, WRITES,
     account_name::Ids,
-    booking::{Cause, Words, create_all, refused_cause},
+    booking::{Cause, Words, create_all, transfer_problem},
     create, first_code, first_ledger, read,
 };
 use crate::Change;
 use holdfast_api::{
-    Answer, Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, operations,
+    Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, TypedResponse,
+    operations,
     table::{Operation, Reply},
     time::Exact,
 };
@@ -74,13 +75,14 @@ pub struct WriteRequest {
 
 impl WriteRequest {
     /// Resolves the accounts named in `requests`, and any ledgers that they omit.
-    async fn ids(asked: &RequestContext<'_>, requests: &[WriteRequest]) -> Result<Ids, Problem> {
+    async fn ids(context: &RequestContext<'_>, requests: &[WriteRequest]) -> Result<Ids, Problem> {
         let accounts = requests.iter();
-        let accounts = accounts.flat_map(|one| [&one.debit_account_id, &one.credit_account_id]);
-        let ids = Ids::of(asked, accounts.filter(|account| !account.is_none())).await?;
-        let open = requests.iter().filter(|one| one.ledger.is_none());
-        let open = open.map(|one| &one.debit_account_id);
-        ids.with_ledgers(asked, open.filter(|account| !account.is_none()))
+        let accounts =
+            accounts.flat_map(|request| [&request.debit_account_id, &request.credit_account_id]);
+        let ids = Ids::of(context, accounts.filter(|account| !account.is_none())).await?;
+        let open = requests.iter().filter(|request| request.ledger.is_none());
+        let open = open.map(|request| &request.debit_account_id);
+        ids.with_ledgers(context, open.filter(|account| !account.is_none()))
             .await
     }
 
@@ -258,11 +260,11 @@ impl TransferReply {
 }
 
 async fn transfer_of(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     id: Number,
     consistency: Consistency,
 ) -> Result<TransferReply, Problem> {
-    let found = read(asked, consistency, move |ledger| {
+    let found = read(context, consistency, move |ledger| {
         let event = event_of(ledger, id.0)?;
         let is_pending = event.transfer.has(Transfer::PENDING);
         let state = is_pending.then(|| ledger.history().outcome(id.0).into());
@@ -270,7 +272,7 @@ async fn transfer_of(
     });
     let none = || Problem::new(P::NotFound, format!("transfer {id} not found"));
     let (found, state) = found.await?.ok_or_else(none)?;
-    let words = Words::of(asked, consistency, &[found]).await?;
+    let words = Words::of(context, consistency, &[found]).await?;
     Ok(TransferReply {
         state,
         ..TransferReply::of(&found, &words)
@@ -288,7 +290,7 @@ operations! {
             Reply::json::<TransferReply>("The new or existing transfer."),
         )
         .taking(&[])
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .with_body::<Self>("The transfer.")
         .verb(
             "transfer",
@@ -302,7 +304,7 @@ operations! {
     /// Reads a transfer.
     GetTransfer: GetTransferRequest => TransferReply, at Write::PATH, by get_transfer,
         Operation::read::<Self>("ledgerGetTransfer", READS, "Show a transfer", "The transfer.")
-            .refusing(OF_READS)
+            .with_errors(OF_READS)
             .verb("get", &[]);
 
     /// Creates a batch of transfers.
@@ -315,25 +317,25 @@ operations! {
             Reply::json::<TransfersReply>("One result per transfer."),
         )
         .taking(&[])
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .with_body::<Self>("The transfers.")
         .verb("transfers", &[("transfers", "")]),
         fault: transfers_failure;
 }
 
-async fn write(asked: RequestContext<'_>, request: WriteRequest) -> HandlerResult<TransferReply> {
-    let ids = WriteRequest::ids(&asked, std::slice::from_ref(&request)).await?;
+async fn write(context: RequestContext<'_>, request: WriteRequest) -> HandlerResult<TransferReply> {
+    let ids = WriteRequest::ids(&context, std::slice::from_ref(&request)).await?;
     let transfer = request.transfer(&ids)?;
     let change = Change::Transfers(std::slice::from_ref(&transfer));
-    let results = create(&asked, change, CreateResult::<TransferStatus>::from_bytes).await?;
+    let results = create(&context, change, CreateResult::<TransferStatus>::from_bytes).await?;
     let status = results[0].status;
     if !matches!(status, TransferStatus::Created | TransferStatus::Exists) {
         let cause = Cause { transfer, status };
-        return Err(refused_cause(&asked, "the transfer", &cause).await);
+        return Err(transfer_problem(&context, "the transfer", &cause).await);
     }
-    transfer_of(&asked, request.id, Consistency::Stale)
+    transfer_of(&context, request.id, Consistency::Stale)
         .await
-        .map(Answer::from)
+        .map(TypedResponse::from)
 }
 
 /// Identifies a transfer.
@@ -348,11 +350,11 @@ pub struct GetTransferRequest {
 }
 
 async fn get_transfer(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: GetTransferRequest,
 ) -> HandlerResult<TransferReply> {
-    let transfer = transfer_of(&asked, request.id, request.consistency);
-    transfer.await.map(Answer::from)
+    let transfer = transfer_of(&context, request.id, request.consistency);
+    transfer.await.map(TypedResponse::from)
 }
 
 /// A batch of transfers to create.
@@ -387,7 +389,7 @@ pub struct Transferred {
 }
 
 async fn transfers(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: TransfersRequest,
 ) -> HandlerResult<TransfersReply> {
     let count = request.transfers.len();
@@ -395,26 +397,29 @@ async fn transfers(
         let detail = format!("`transfers` must have 1 to {MAX_RESULTS} items, got {count}");
         return Err(Problem::bad_request(detail));
     }
-    let ids = WriteRequest::ids(&asked, &request.transfers).await?;
-    let transfers = request.transfers.iter().map(|one| one.transfer(&ids));
+    let ids = WriteRequest::ids(&context, &request.transfers).await?;
+    let transfers = request
+        .transfers
+        .iter()
+        .map(|transfer| transfer.transfer(&ids));
     let mut transfers = transfers.collect::<Result<Vec<_>, _>>()?;
     if request.all_or_none {
         let (_, others) = transfers.split_last_mut().expect("there is one");
         others
             .iter_mut()
-            .for_each(|one| one.flags |= Transfer::LINKED);
+            .for_each(|transfer| transfer.flags |= Transfer::LINKED);
     }
     let results = match request.all_or_none {
         false => {
             let change = Change::Transfers(&transfers);
-            create(&asked, change, CreateResult::<TransferStatus>::from_bytes).await?
+            create(&context, change, CreateResult::<TransferStatus>::from_bytes).await?
         }
-        true => match create_all(&asked, transfers.clone()).await? {
+        true => match create_all(&context, transfers.clone()).await? {
             Ok(results) => results,
             Err(cause) => {
                 let id = cause.transfer.id;
-                let what = format!("none of the {count} transfers was created: {id}");
-                return Err(refused_cause(&asked, &what, &cause).await);
+                let message = format!("none of the {count} transfers was created: {id}");
+                return Err(transfer_problem(&context, &message, &cause).await);
             }
         },
     };
@@ -427,16 +432,16 @@ async fn transfers(
             at: Exact(result.timestamp).to_string(),
         });
     let results = results.collect();
-    Ok(Answer::from(TransfersReply { results }))
+    Ok(TypedResponse::from(TransfersReply { results }))
 }
 
 fn transfers_failure(reply: &TransfersReply) -> Option<String> {
-    let is_made = |one: &&Transferred| one.status == "created" || one.status == "exists";
-    let made = reply.results.iter().filter(is_made).count();
-    let refused = reply.results.len() - made;
-    (refused > 0).then(|| {
+    let is_made = |result: &&Transferred| result.status == "created" || result.status == "exists";
+    let created = reply.results.iter().filter(is_made).count();
+    let rejected = reply.results.len() - created;
+    (rejected > 0).then(|| {
         format!(
-            "{refused} of {} transfers were rejected",
+            "{rejected} of {} transfers were rejected",
             reply.results.len()
         )
     })

@@ -396,7 +396,7 @@ pub(super) async fn home_books(
         };
         lines.push(with_balance(line, amount));
     }
-    lines.sort_by(|one, other| (one.class, &one.name).cmp(&(other.class, &other.name)));
+    lines.sort_by(|line, other| (line.class, &line.name).cmp(&(other.class, &other.name)));
     Ok(Books {
         lines,
         ledger: Some(ledger),

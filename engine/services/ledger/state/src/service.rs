@@ -183,11 +183,11 @@ pub struct Named {
 }
 
 impl Named {
-    /// Reads the columns `name` and `class`, starting at column index `place`.
-    fn read(row: &Row<'_>, place: usize) -> Result<Named, SqlError> {
-        let class: Option<u8> = row.get(place + 1)?;
+    /// Reads the columns `name` and `class`, starting at column index `column`.
+    fn read(row: &Row<'_>, column: usize) -> Result<Named, SqlError> {
+        let class: Option<u8> = row.get(column + 1)?;
         Ok(Named {
-            name: row.get(place)?,
+            name: row.get(column)?,
             class: class.and_then(|class| Class::ALL.get(usize::from(class)).copied()),
         })
     }

@@ -17,30 +17,30 @@ impl Shop {
             "expenses:rent",
             "equity:kept",
         ] {
-            shop.says(&["open", account, "--ledger", "978"]);
+            shop.output(&["open", account, "--ledger", "978"]);
         }
         Some(shop)
     }
 
     /// Runs a command of the ledger that must succeed.
     #[track_caller]
-    fn says(&self, arguments: &[&str]) -> String {
+    fn output(&self, arguments: &[&str]) -> String {
         self.0.out(&[&["ledger"], arguments].concat())
     }
 
     #[track_caller]
-    fn tells(&self, arguments: &[&str]) -> Value {
-        let told = self.says(&[arguments, &["--json"]].concat());
-        serde_json::from_str(&told).expect("JSON")
+    fn json(&self, arguments: &[&str]) -> Value {
+        let output = self.output(&[arguments, &["--json"]].concat());
+        serde_json::from_str(&output).expect("JSON")
     }
 
     /// Runs a command that must be refused with some words.
     #[track_caller]
-    fn refuses(&self, arguments: &[&str], words: &str) {
-        let (code, told) = self.0.refused(&[&["ledger"], arguments].concat());
+    fn assert_rejected(&self, arguments: &[&str], words: &str) {
+        let (code, message) = self.0.run_failing(&[&["ledger"], arguments].concat());
         assert!(
-            matches!(code, Some(1 | 2)) && told.contains(words),
-            "{told}"
+            matches!(code, Some(1 | 2)) && message.contains(words),
+            "{message}"
         );
     }
 
@@ -64,14 +64,14 @@ impl Shop {
             ],
         ]
         .concat();
-        let told = self.says(&sale);
+        let output = self.output(&sale);
         assert!(
-            told.contains("assets:bank      debit    119.00 EUR  balance 119.00 EUR"),
-            "{told}"
+            output.contains("assets:bank      debit    119.00 EUR  balance 119.00 EUR"),
+            "{output}"
         );
         assert_eq!(
-            self.says(&sale),
-            told,
+            self.output(&sale),
+            output,
             "sent again, it has no second effect"
         );
         let rent = [
@@ -82,7 +82,7 @@ impl Shop {
             "--debit",
             "expenses:rent=5000",
         ];
-        self.says(
+        self.output(
             &[
                 &rent[..],
                 &[
@@ -109,7 +109,7 @@ fn a_bookkeeper_finds_what_bookkeepers_look_for() {
         "--credit",
         "income:sales=11901",
     ];
-    shop.refuses(&[&["book", "invoice 17"], &more[..]].concat(), "`--note`");
+    shop.assert_rejected(&[&["book", "invoice 17"], &more[..]].concat(), "`--note`");
     let unequal = [
         "book",
         "x",
@@ -118,7 +118,7 @@ fn a_bookkeeper_finds_what_bookkeepers_look_for() {
         "--credit",
         "income:sales=1",
     ];
-    shop.refuses(&unequal, "debits (2) and credits (1)");
+    shop.assert_rejected(&unequal, "debits (2) and credits (1)");
     for (debit, credit, error) in [
         ("1.005", "1.005", "at most 2 decimals"),
         ("1.00 USD", "1.00", "an amount in EUR"),
@@ -128,7 +128,7 @@ fn a_bookkeeper_finds_what_bookkeepers_look_for() {
             format!("assets:bank={debit}"),
             format!("income:sales={credit}"),
         );
-        shop.refuses(
+        shop.assert_rejected(
             &["book", "x", "--debit", &debit, "--credit", &credit],
             error,
         );
@@ -141,7 +141,7 @@ fn a_bookkeeper_finds_what_bookkeepers_look_for() {
         "--debit",
         "assets:bank=1",
     ];
-    shop.refuses(
+    shop.assert_rejected(
         &[&twice[..], &["--credit", "income:sales=3"]].concat(),
         "given twice",
     );
@@ -153,9 +153,9 @@ fn a_bookkeeper_finds_what_bookkeepers_look_for() {
         "--credit",
         "income:sales=1",
     ];
-    shop.refuses(&unknown, "no account `assets:till`");
+    shop.assert_rejected(&unknown, "no account `assets:till`");
     assert_eq!(
-        shop.says(&["trial-balance"]),
+        shop.output(&["trial-balance"]),
         "account               debit      credit\n\
          assets:bank       69.00 EUR\n\
          liabilities:vat               19.00 EUR\n\
@@ -171,41 +171,38 @@ fn a_bookkeeper_finds_what_bookkeepers_look_for() {
         "--until",
         "2026-01-31",
     ];
-    assert_eq!(shop.tells(&january)["net"], "-5000");
+    assert_eq!(shop.json(&january)["net"], "-5000");
     assert_eq!(
-        shop.tells(&["trial-balance", "--date", "2026-01-30"])["debit"],
+        shop.json(&["trial-balance", "--date", "2026-01-30"])["debit"],
         "0"
     );
     assert_eq!(
-        shop.tells(&["trial-balance", "--date", "2026-02-28"])["debit"],
+        shop.json(&["trial-balance", "--date", "2026-02-28"])["debit"],
         "5000"
     );
 
-    shop.refuses(
+    shop.assert_rejected(
         &["close", "2026-01-31", "--into", "assets:bank"],
         "an equity account",
     );
     let closing = ["close", "2026-01-31", "--into", "equity:kept"];
-    let ended = shop.tells(&closing);
+    let ended = shop.json(&closing);
     assert!(ended["transaction"].is_string(), "{ended}");
-    assert!(
-        shop.tells(&closing)["transaction"].is_null(),
-        "it has ended"
-    );
+    assert!(shop.json(&closing)["transaction"].is_null(), "it has ended");
     assert_eq!(
-        shop.tells(&january)["net"],
+        shop.json(&january)["net"],
         "-5000",
         "the end of a period is no income"
     );
-    let sheet = shop.tells(&["balance-sheet", "--date", "2026-01-31"]);
+    let sheet = shop.json(&["balance-sheet", "--date", "2026-01-31"]);
     assert_eq!(
         (&sheet["equity"]["total"], &sheet["earnings"]),
         (&"-5000".into(), &"0".into())
     );
     // A refused end leaves the books open.
-    shop.says(&["open", "equity:full", "--ledger", "978"]);
-    shop.says(&["limit", "equity:full", "--floor", "0"]);
-    shop.says(&[
+    shop.output(&["open", "equity:full", "--ledger", "978"]);
+    shop.output(&["limit", "equity:full", "--floor", "0"]);
+    shop.output(&[
         "book",
         "february",
         "--date",
@@ -215,17 +212,17 @@ fn a_bookkeeper_finds_what_bookkeepers_look_for() {
         "--credit",
         "assets:bank=7",
     ]);
-    shop.refuses(
+    shop.assert_rejected(
         &["close", "2026-02-28", "--into", "equity:full"],
         "beyond its limit",
     );
-    assert_eq!(shop.tells(&["trial-balance"])["closed_until"], "2026-01-31");
+    assert_eq!(shop.json(&["trial-balance"])["closed_until"], "2026-01-31");
     // A later period ends the ones before, too.
-    shop.says(&["close", "2026-03-31", "--into", "equity:kept"]);
-    let earlier = shop.tells(&["close", "2026-02-28", "--into", "equity:kept"]);
+    shop.output(&["close", "2026-03-31", "--into", "equity:kept"]);
+    let earlier = shop.json(&["close", "2026-02-28", "--into", "equity:kept"]);
     assert!(earlier["transaction"].is_null() && earlier["closed_until"] == "2026-03-31");
     assert_eq!(
-        shop.tells(&["balance-sheet", "--date", "2026-03-31"])["equity"]["total"],
+        shop.json(&["balance-sheet", "--date", "2026-03-31"])["equity"]["total"],
         "-5007"
     );
     let late = [
@@ -238,19 +235,19 @@ fn a_bookkeeper_finds_what_bookkeepers_look_for() {
         "--credit",
         "assets:bank=1",
     ];
-    shop.refuses(&late, "closed until 2026-03-31");
+    shop.assert_rejected(&late, "closed until 2026-03-31");
 
     // The end of the period is taken back, and ended again.
-    shop.says(&["reverse", ended["transaction"].as_str().expect("its id")]);
+    shop.output(&["reverse", ended["transaction"].as_str().expect("its id")]);
     assert_eq!(
-        shop.tells(&january)["net"],
+        shop.json(&january)["net"],
         "-5000",
         "that is no income, either"
     );
-    let again = shop.tells(&["close", "2026-03-31", "--into", "equity:kept"]);
+    let again = shop.json(&["close", "2026-03-31", "--into", "equity:kept"]);
     assert!(again["transaction"].is_string());
 
-    let taken = [
+    let reserved = [
         "book",
         "a/reversal",
         "--debit",
@@ -258,22 +255,22 @@ fn a_bookkeeper_finds_what_bookkeepers_look_for() {
         "--credit",
         "income:sales=1",
     ];
-    shop.refuses(&taken, "reserved for the ledger");
-    let reversed = shop.says(&["reverse", "invoice 17"]);
+    shop.assert_rejected(&reserved, "reserved for the ledger");
+    let reversed = shop.output(&["reverse", "invoice 17"]);
     assert_eq!(
-        shop.says(&["reverse", "invoice 17"]),
+        shop.output(&["reverse", "invoice 17"]),
         reversed,
         "it is reversed once"
     );
     assert!(
-        shop.says(&["transaction", "invoice 17"])
+        shop.output(&["transaction", "invoice 17"])
             .contains("reversed by invoice 17/reversal")
     );
-    let sheet = shop.tells(&["balance-sheet"]);
+    let sheet = shop.json(&["balance-sheet"]);
     assert_eq!(sheet["assets"]["total"], "-5007");
-    assert_eq!(shop.says(&["journal"]).matches("\n\n").count(), 8);
-    shop.says(&["open", "8400 Erlöse", "--ledger", "978"]);
-    shop.says(&[
+    assert_eq!(shop.output(&["journal"]).matches("\n\n").count(), 8);
+    shop.output(&["open", "8400 Erlöse", "--ledger", "978"]);
+    shop.output(&[
         "transfer",
         "5",
         "--debit",
@@ -283,13 +280,13 @@ fn a_bookkeeper_finds_what_bookkeepers_look_for() {
         "--amount",
         "9",
     ]);
-    let others = &shop.tells(&["income-statement"])["others"];
+    let others = &shop.json(&["income-statement"])["others"];
     assert_eq!(others["total"], "9", "nobody knows whether it is income");
-    shop.says(&["open", "8400 Erlöse", "--ledger", "978", "--type", "income"]);
-    assert_eq!(shop.tells(&["income-statement"])["income"]["total"], "9");
-    assert!(shop.says(&["reverse", "5"]).contains("Reversal of 5"));
-    shop.says(&["open", "7"]);
-    shop.refuses(
+    shop.output(&["open", "8400 Erlöse", "--ledger", "978", "--type", "income"]);
+    assert_eq!(shop.json(&["income-statement"])["income"]["total"], "9");
+    assert!(shop.output(&["reverse", "5"]).contains("Reversal of 5"));
+    shop.output(&["open", "7"]);
+    shop.assert_rejected(
         &["trial-balance"],
         "`--ledger` is required because there are several",
     );
@@ -301,7 +298,7 @@ fn rules_mean_the_same_for_every_type() {
         return;
     };
     for account in ["assets:safe", "liabilities:guest"] {
-        let opened = shop.tells(&["open", account, "--ledger", "978", "--rule", "no-overdraft"]);
+        let opened = shop.json(&["open", account, "--ledger", "978", "--rule", "no-overdraft"]);
         assert_eq!(opened["rule"], "no-overdraft");
     }
     let pay = |id: &str, debit: &str, credit: &str| {
@@ -322,7 +319,7 @@ fn accounts_keep_to_their_limits_and_reservations_are_listed() {
     let Some(shop) = Shop::open("ledger-limits") else {
         return;
     };
-    let limited = shop.tells(&[
+    let limited = shop.json(&[
         "limit",
         "assets:bank",
         "--floor",
@@ -347,7 +344,7 @@ fn accounts_keep_to_their_limits_and_reservations_are_listed() {
             .success()
     };
     assert!(pay("1", "60", "pending") && !pay("2", "41", "final") && pay("3", "40", "final"));
-    shop.refuses(
+    shop.assert_rejected(
         &[
             "book",
             "a",
@@ -358,7 +355,7 @@ fn accounts_keep_to_their_limits_and_reservations_are_listed() {
         ],
         "beyond its limit",
     );
-    shop.says(&[
+    shop.output(&[
         "book",
         "b",
         "--debit",
@@ -366,19 +363,19 @@ fn accounts_keep_to_their_limits_and_reservations_are_listed() {
         "--credit",
         "income:sales=540",
     ]);
-    assert!(shop.says(&["reservations"]).starts_with("1\t"));
-    assert_eq!(shop.tells(&["get", "1"])["state"], "open");
-    shop.says(&["transfer", "4", "--kind", "void", "--pending", "1"]);
-    assert_eq!(shop.says(&["reservations"]), "");
-    assert_eq!(shop.tells(&["get", "1"])["state"], "voided");
-    shop.says(&["limit", "assets:bank"]);
+    assert!(shop.output(&["reservations"]).starts_with("1\t"));
+    assert_eq!(shop.json(&["get", "1"])["state"], "open");
+    shop.output(&["transfer", "4", "--kind", "void", "--pending", "1"]);
+    assert_eq!(shop.output(&["reservations"]), "");
+    assert_eq!(shop.json(&["get", "1"])["state"], "voided");
+    shop.output(&["limit", "assets:bank"]);
     assert!(pay("5", "9000", "final"), "the limits are gone");
-    let changes = shop.says(&["changes"]);
+    let changes = shop.output(&["changes"]);
     let third = changes
         .lines()
         .nth(2)
         .and_then(|line| line.split('\t').next());
-    let later = shop.says(&["changes", "--after", third.expect("a time")]);
+    let later = shop.output(&["changes", "--after", third.expect("a time")]);
     assert_eq!(later.lines().count() + 3, changes.lines().count());
 }
 
@@ -398,9 +395,9 @@ fn exports_are_what_programs_for_plain_text_accounting_take() {
         ("5", "points"),
         ("5", "assets:Süd (2)"),
     ] {
-        shop.says(&["open", account, "--ledger", ledger]);
+        shop.output(&["open", account, "--ledger", ledger]);
     }
-    shop.says(&[
+    shop.output(&[
         "book",
         "p",
         "--debit",
@@ -408,7 +405,7 @@ fn exports_are_what_programs_for_plain_text_accounting_take() {
         "--credit",
         "assets:Süd (2)=5",
     ]);
-    shop.says(&[
+    shop.output(&[
         "transfer",
         "9",
         "--debit",
@@ -418,9 +415,9 @@ fn exports_are_what_programs_for_plain_text_accounting_take() {
         "--amount",
         "120",
     ]);
-    shop.says(&["close", "2026-01-31", "--into", "equity:kept"]);
-    shop.says(&["open", "assets:bank:savings", "--ledger", "978"]);
-    shop.says(&[
+    shop.output(&["close", "2026-01-31", "--into", "equity:kept"]);
+    shop.output(&["open", "assets:bank:savings", "--ledger", "978"]);
+    shop.output(&[
         "transfer",
         "8",
         "--debit",
@@ -430,11 +427,11 @@ fn exports_are_what_programs_for_plain_text_accounting_take() {
         "--amount",
         "100",
     ]);
-    let folder = std::env::temp_dir().join(format!("holdfast-export-{}", std::process::id()));
-    std::fs::create_dir_all(&folder).expect("a folder");
+    let directory = std::env::temp_dir().join(format!("holdfast-export-{}", std::process::id()));
+    std::fs::create_dir_all(&directory).expect("a folder");
     let check = |program: &Path, format: &str, arguments: &[&str]| {
-        let file = folder.join(format);
-        let text = shop.says(&["export", "--format", format]);
+        let file = directory.join(format);
+        let text = shop.output(&["export", "--format", format]);
         std::fs::write(&file, &text).expect("written");
         let mut command = Command::new(program);
         // hledger decodes files according to the locale.
@@ -459,5 +456,5 @@ fn exports_are_what_programs_for_plain_text_accounting_take() {
         Some(program) => drop(check(Path::new(&program), "beancount", &[])),
         None => skip("ledger: HOLDFAST_BEAN_CHECK does not name beancount's bean-check"),
     }
-    std::fs::remove_dir_all(&folder).expect("it is there");
+    std::fs::remove_dir_all(&directory).expect("it is there");
 }

@@ -51,7 +51,7 @@ fn offline(arguments: &[&str]) -> (bool, String) {
 /// Replaces a node's data with a backup. Returns all output of the restore.
 fn restore(node: &mut Engine, backup: &str, flags: &[&str]) -> String {
     node.kill();
-    let data = node.folder().to_str().unwrap();
+    let data = node.data_dir().to_str().unwrap();
     fs::remove_dir_all(data).unwrap();
     let (is_restored, output) = offline(&[&["restore", backup, "--data", data], flags].concat());
     assert!(is_restored, "{output}");

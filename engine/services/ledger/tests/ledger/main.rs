@@ -25,10 +25,10 @@ use std::{
 /// Starts nodes that keep a ledger. Returns them with the ports for its clients.
 fn nodes<const N: usize>(test: &str) -> Option<(Vec<Engine>, [String; N])> {
     let ports: [u16; N] = std::array::from_fn(|_| free_ports(1)[0]);
-    let listen = |place: usize| {
+    let listen = |index: usize| {
         vec![
             "--set".into(),
-            format!("ledger.listen=127.0.0.1:{}", ports[place]),
+            format!("ledger.listen=127.0.0.1:{}", ports[index]),
         ]
     };
     let nodes = Engine::cluster_with(test, N, listen)?;
@@ -53,13 +53,13 @@ fn client(batches: u32, ports: &[String]) -> Option<Child> {
     Some(command.stdout(Stdio::piped()).spawn().expect("it starts"))
 }
 
-/// Reads what a client prints, and calls `each` after every line, until the client ends well.
-fn follow(mut client: Child, mut each: impl FnMut(usize)) -> String {
+/// Reads what a client prints, and calls `on_progress` after every line, until the client ends well.
+fn follow(mut client: Child, mut on_progress: impl FnMut(usize)) -> String {
     let lines = BufReader::new(client.stdout.take().expect("a pipe")).lines();
     let mut last = String::new();
     for (number, line) in lines.enumerate() {
         last = line.expect("a text");
-        each(number);
+        on_progress(number);
     }
     assert!(client.wait().expect("it ends").success());
     last
@@ -91,10 +91,10 @@ fn members_that_lose_their_data_one_after_the_other_get_the_books_back() {
     for account in ["assets:bank", "income:sales"] {
         nodes[0].out(&["ledger", "open", account]);
     }
-    for (place, sale) in ["one", "two", "three"].into_iter().enumerate() {
+    for (index, sale) in ["one", "two", "three"].into_iter().enumerate() {
         let sides = ["--debit", "assets:bank=100", "--credit", "income:sales=100"];
         nodes[2].out(&[&["ledger", "book", sale], &sides[..]].concat());
-        nodes[place].restart_empty();
+        nodes[index].restart_empty();
     }
     for node in &nodes {
         let bank = node.out(&["ledger", "account", "assets:bank", "--json"]);
@@ -119,14 +119,14 @@ fn the_tests_of_the_client_for_node_js_pass() {
     let mut tests = Command::new("node");
     tests.arg(home.join("node_modules/tigerbeetle-node/dist/test.js"));
     let output = tests.env("TB_ADDRESS", port).output().expect("it runs");
-    let told = String::from_utf8_lossy(&output.stdout);
+    let stdout = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{output:?}");
-    assert!(told.matches(": PASSED").count() > 20, "{told}");
+    assert!(stdout.matches(": PASSED").count() > 20, "{stdout}");
 }
 
 /// The recorded answers are those of TigerBeetle's own server.
 #[test]
-fn recorded_sessions_have_the_same_answers() {
+fn recorded_sessions_have_the_same_responses() {
     if holdfast_fixtures::left_out() {
         return;
     }
@@ -167,7 +167,7 @@ fn a_shop_keeps_books_from_the_command_line() {
     ledger(&[&["transfer", "10"], &sale[..]].concat());
     let refund = ["--debit", "2", "--credit", "1", "--amount"];
     let (code, words) =
-        nodes[0].refused(&[&["ledger", "transfer", "11"], &refund[..], &["501"]].concat());
+        nodes[0].run_failing(&[&["ledger", "transfer", "11"], &refund[..], &["501"]].concat());
     assert_eq!(code, Some(1), "{words}");
     assert!(words.contains("beyond its limit"), "{words}");
     ledger(
@@ -197,7 +197,7 @@ fn a_shop_keeps_books_from_the_command_line() {
     assert_eq!(before["balance"], "0");
     let both = r#"[{"id": 20, "debit_account_id": 1, "credit_account_id": 2, "amount": 1},
                    {"id": 21, "debit_account_id": 2, "credit_account_id": 1, "amount": 9000}]"#;
-    let (code, words) = nodes[0].refused(&["ledger", "transfers", "--all-or-none", both]);
+    let (code, words) = nodes[0].run_failing(&["ledger", "transfers", "--all-or-none", both]);
     assert_eq!(code, Some(1), "{words}");
     assert!(
         words.contains(
@@ -214,28 +214,28 @@ fn a_shop_keeps_books_from_the_command_line() {
         ledger(&["transfers", "--all-or-none", &fee]);
     }
     let (code, words) =
-        nodes[0].refused(&["ledger", "transfer", "30", "--debit", "1", "--credit", "2"]);
+        nodes[0].run_failing(&["ledger", "transfer", "30", "--debit", "1", "--credit", "2"]);
     assert_eq!(code, Some(1), "{words}");
     assert!(words.contains("`--amount`"), "{words}");
     assert_eq!(ledger(&["accounts"]), "1\t-350\t1\n2\t350\t1\n");
 }
 
 /// Nodes of which the last one has a damaged file.
-struct Damaged {
+struct CorruptCluster {
     nodes: Vec<Engine>,
     /// Their ports for clients of the ledger.
     ports: Vec<u16>,
     file: PathBuf,
     /// The file's content before.
-    whole: Vec<u8>,
+    original: Vec<u8>,
 }
 
 /// Keeps more transfers than a part of the history has, and then damages the largest file of the last of some nodes.
-fn damaged(test: &str, nodes: usize) -> Option<Damaged> {
+fn corrupt_cluster(test: &str, nodes: usize) -> Option<CorruptCluster> {
     let ports = free_ports(nodes);
     // Small, so that the history is on the disk for good.
-    let settings = |place: usize| {
-        let listen = format!("ledger.listen=127.0.0.1:{}", ports[place]);
+    let settings = |index: usize| {
+        let listen = format!("ledger.listen=127.0.0.1:{}", ports[index]);
         ["--set", &listen, "--set", "raft.snapshot_bytes=1MiB"]
             .map(str::to_owned)
             .to_vec()
@@ -268,7 +268,7 @@ fn damaged(test: &str, nodes: usize) -> Option<Damaged> {
             assert!(
                 results
                     .iter()
-                    .all(|one| one.status == TransferStatus::Created)
+                    .all(|result| result.status == TransferStatus::Created)
             );
         }
 
@@ -280,20 +280,20 @@ fn damaged(test: &str, nodes: usize) -> Option<Damaged> {
             last.lookup_transfers(&absent).await.expect("it is served");
         }
     });
-    let folder = nodes.last()?.folder().join("groups/ledger/books");
-    let (file, whole) = largest(&folder);
-    let mut damaged = whole.clone();
-    damaged
+    let directory = nodes.last()?.data_dir().join("groups/ledger/books");
+    let (file, original) = largest(&directory);
+    let mut corrupted = original.clone();
+    corrupted
         .iter_mut()
         .skip(100)
         .step_by(32_772)
         .for_each(|byte| *byte ^= 1);
-    std::fs::write(&file, damaged).expect("written");
-    Some(Damaged {
+    std::fs::write(&file, corrupted).expect("written");
+    Some(CorruptCluster {
         nodes,
         ports,
         file,
-        whole,
+        original,
     })
 }
 
@@ -315,13 +315,13 @@ async fn client_of(host: &Host, port: u16, id: u128) -> Client {
 }
 
 #[test]
-fn a_damaged_file_comes_back_from_another_member() {
-    let Some(cluster) = damaged("ledger-damage", 3) else {
+fn a_corrupt_file_comes_back_from_another_member() {
+    let Some(cluster) = corrupt_cluster("ledger-damage", 3) else {
         return;
     };
     run(async |host| {
         let mut third = client_of(&host, cluster.ports[2], 2).await;
-        while std::fs::read(&cluster.file).ok().as_ref() != Some(&cluster.whole) {
+        while std::fs::read(&cluster.file).ok().as_ref() != Some(&cluster.original) {
             for some in ids().chunks(8_189) {
                 let found = third.lookup_transfers(some).await.expect("it is served");
                 assert_eq!(found.len(), some.len());
@@ -332,7 +332,7 @@ fn a_damaged_file_comes_back_from_another_member() {
 
 #[test]
 fn a_single_node_continues_without_a_ledger_that_cannot_be_repaired() {
-    let Some(mut cluster) = damaged("ledger-lost", 1) else {
+    let Some(mut cluster) = corrupt_cluster("ledger-lost", 1) else {
         return;
     };
     let node = &mut cluster.nodes[0];
@@ -341,20 +341,20 @@ fn a_single_node_continues_without_a_ledger_that_cannot_be_repaired() {
     for start in 1..3 {
         node.restart();
         node.out(&["kv", "get", "a", "--timeout", "60s"]);
-        let refused = ids().into_iter().step_by(4_000).find(|id| {
+        let failed = ids().into_iter().step_by(4_000).find(|id| {
             let found = node.run(&["ledger", "get", &id.to_string(), "--timeout", "1s"]);
             !found.status.success()
         });
-        assert!(refused.is_some(), "start {start}: the damage is read");
+        assert!(failed.is_some(), "start {start}: the damage is read");
     }
-    let (_, told) = node.refused(&["ledger", "get", "1"]);
-    assert!(told.contains("corrupt"), "{told}");
+    let (_, message) = node.run_failing(&["ledger", "get", "1"]);
+    assert!(message.contains("corrupt"), "{message}");
     assert_eq!(node.out(&["kv", "get", "a"]), "1");
     assert!(
         node.out(&["status"])
             .contains("Replace this file with an intact copy")
     );
-    std::fs::write(&cluster.file, &cluster.whole).expect("written");
+    std::fs::write(&cluster.file, &cluster.original).expect("written");
     node.restart();
     node.out(&["ledger", "get", "1", "--timeout", "60s"]);
     assert!(
@@ -364,9 +364,9 @@ fn a_single_node_continues_without_a_ledger_that_cannot_be_repaired() {
 }
 
 /// The largest segment in a folder, as soon as there is one with a part of the history.
-fn largest(folder: &Path) -> (PathBuf, Vec<u8>) {
+fn largest(directory: &Path) -> (PathBuf, Vec<u8>) {
     loop {
-        let files = std::fs::read_dir(folder).expect("a folder");
+        let files = std::fs::read_dir(directory).expect("a folder");
         let files = files.map(|file| file.expect("an entry").path());
         let segments = files.filter(|file| file.to_string_lossy().contains("/segment-"));
         let read = segments.filter_map(|file| Some((file.clone(), std::fs::read(file).ok()?)));

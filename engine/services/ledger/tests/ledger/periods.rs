@@ -76,7 +76,7 @@ fn a_period_with_unfinished_work_is_closed_only_by_force() {
         "ledger book cash --date 2020-02-10 --debit assets:in-transit:cash=5.00 --credit assets:bank:main=5.00",
     );
 
-    let (code, reasons) = node.refused(&["ledger", "close-period", "2020-02-29"]);
+    let (code, reasons) = node.run_failing(&["ledger", "close-period", "2020-02-29"]);
     assert_eq!(code, Some(1));
     for reason in [
         "waits for review: -950.00 EUR on 2020-01-20",

@@ -4,7 +4,7 @@ use crate::files::{ACCOUNTS, transfer};
 use holdfast_host::{Disk, UnixTime, read_file, tokio_host, write_durably};
 use holdfast_ledger::{Account, BalanceLimits, Event, Found, History, MAX_TIMESTAMP, Transfer};
 use holdfast_ledger_service::{Books, BooksOptions, Change};
-use holdfast_replica::{DiskCommand, DiskMachine, HeldPart, SegmentMachine};
+use holdfast_replica::{DiskCommand, DiskMachine, PinnedPart, SegmentMachine};
 use std::{error::Error, path::Path};
 
 const SECOND: u64 = 1_000_000_000;
@@ -72,8 +72,8 @@ fn reset(
     let mut bytes = Vec::new();
     for part in books.hold(disk, time, file)?.parts() {
         match part {
-            HeldPart::Bytes(part) => bytes.extend(part),
-            HeldPart::File(path) => bytes.extend(read_file(disk, path, u64::MAX)?),
+            PinnedPart::Bytes(part) => bytes.extend(part),
+            PinnedPart::File(path) => bytes.extend(read_file(disk, path, u64::MAX)?),
         }
     }
     disk.create_dir("backup".as_ref())?;

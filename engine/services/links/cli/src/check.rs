@@ -12,9 +12,9 @@ use holdfast_links::{
     CheckJob, Command, Links, LinksError, LinksSection, MAX_STARTS, NewJob, Outcome, ReportError,
     ReportStream, Status, Verdict,
     address::whole,
-    folder::{Folder, Served},
+    directory::{Directory, Served},
     query::{self, Filter},
-    report::{Format, Places, ReportOptions},
+    report::{Format, PathMap, ReportOptions},
 };
 use holdfast_replica::{Consistency, Rejection, RequestError};
 use holdfast_tables::{CallError, TablesHandle};
@@ -29,7 +29,7 @@ const UNCHECKED: u8 = 2;
 /// Exit code after a signal; the same as a shell's for SIGINT.
 const INTERRUPTED: u8 = 130;
 /// The maximum wait for a change between polls of the job's progress, and the minimum delay between polls.
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const REST: Duration = Duration::from_millis(20);
 /// The delay before retrying a request that the node cannot accept yet.
 const PAUSE: Duration = Duration::from_millis(2);
@@ -109,7 +109,7 @@ enum Failure {
     #[error(transparent)]
     Node(Box<dyn Error + Send + Sync>),
     #[error(transparent)]
-    Refused(#[from] LinksError),
+    Rejected(#[from] LinksError),
     #[error(transparent)]
     Call(#[from] CallError),
     #[error(transparent)]
@@ -124,7 +124,7 @@ enum Failure {
 struct Start {
     urls: Vec<String>,
     /// The local server, if files are checked.
-    folder: Option<Served>,
+    directory: Option<Served>,
 }
 
 impl Check {
@@ -136,7 +136,7 @@ impl Check {
     ) -> ExitCode {
         // From here on, a signal ends the job and the partial results are still reported.
         let mut stop: Stop = Box::pin(stop_signal());
-        let scratch = match os::scratch_folder() {
+        let scratch = match os::scratch_dir() {
             Ok(scratch) => scratch,
             Err(error) => {
                 eprintln!("error: cannot create a temporary directory: {error}");
@@ -194,12 +194,12 @@ impl Check {
             paths.extend(path.map(|path| (text.clone(), path)));
         }
         let working = os::working_directory()?;
-        let folder = Folder::find(host, &paths, &working).await?;
-        if folder.is_some() && paths.len() < self.sites.len() {
+        let directory = Directory::find(host, &paths, &working).await?;
+        if directory.is_some() && paths.len() < self.sites.len() {
             let fault = "files and URLs cannot be checked in the same run".to_owned();
             return Err(Failure::Other(fault));
         }
-        let Some(folder) = folder else {
+        let Some(directory) = directory else {
             if self.site.is_some() {
                 let fault =
                     "--site applies only to directories and files, but none were given".to_owned();
@@ -208,14 +208,16 @@ impl Check {
             let urls = self.sites.iter().map(|site| whole(site));
             return Ok(Start {
                 urls: urls.collect::<Result<_, _>>().map_err(Failure::Other)?,
-                folder: None,
+                directory: None,
             });
         };
-        let (site, asks_others) = (self.site.as_ref(), self.how.options().external);
-        let served = folder.serve(host, site, asks_others, &working).await?;
+        let (site, checks_external) = (self.site.as_ref(), self.how.options().external);
+        let served = directory
+            .serve(host, site, checks_external, &working)
+            .await?;
         Ok(Start {
             urls: vec![served.places.list.clone()],
-            folder: Some(served),
+            directory: Some(served),
         })
     }
 
@@ -235,14 +237,14 @@ impl Check {
             links.user_agent.clone_from(user_agent);
         }
         self.check_options
-            .tell(&mut links, &start.urls)
+            .configure(&mut links, &start.urls)
             .map_err(Failure::Other)?;
-        if let Some(folder) = &start.folder {
+        if let Some(directory) = &start.directory {
             // The site's robots.txt rules are meant for other crawlers. Its sitemap entries are still used.
-            let origin = folder.places.server.origin().ascii_serialization();
+            let origin = directory.places.server.origin().ascii_serialization();
             let own = links.sites.entry(origin).or_default();
             own.ignore_robots = true;
-            links.places = Some(folder.places.clone());
+            links.places = Some(directory.places.clone());
         }
         links.roots = os::roots_file(self.roots.as_deref())?;
         Ok(links)
@@ -250,14 +252,14 @@ impl Check {
 
     fn new_job(&self, start: &Start) -> NewJob {
         let mut options = self.how.options();
-        if let Some(folder) = &start.folder {
+        if let Some(directory) = &start.directory {
             // The crawl starts at a generated list of pages, which adds one level.
-            options.max_depth = match folder.places.is_whole {
+            options.max_depth = match directory.places.is_whole {
                 true => options.max_depth.saturating_add(1),
                 false => 1,
             };
             // Sitemaps use the URLs of the published site.
-            options.sitemaps &= self.site.is_some() && folder.places.is_whole;
+            options.sitemaps &= self.site.is_some() && directory.places.is_whole;
         }
         NewJob {
             start_urls: start.urls.clone(),
@@ -299,14 +301,17 @@ impl Check {
             let (id, version) = (job.id, None);
             job = match propose(host, tables, &Command::Cancel { id, version }).await {
                 // The job ended just before it could be cancelled.
-                Err(Failure::Refused(LinksError::WrongStatus(_))) => find(tables, &job).await?,
+                Err(Failure::Rejected(LinksError::WrongStatus(_))) => find(tables, &job).await?,
                 other => other?,
             };
             // A second signal exits without waiting for the report.
             *stop = Box::pin(stop_signal());
         }
-        let places = start.folder.as_ref().map(|folder| folder.places.clone());
-        let written = write(host, tables, &job, format, places, &mut report.output);
+        let paths = start
+            .directory
+            .as_ref()
+            .map(|directory| directory.places.clone());
+        let written = write(host, tables, &job, format, paths, &mut report.output);
         match first(stop.as_mut(), written).await {
             First::One(_) => return Ok(INTERRUPTED),
             First::Other(Err(Failure::Io(error))) if error.kind() == io::ErrorKind::BrokenPipe => {}
@@ -389,7 +394,7 @@ async fn write(
     tables: &TablesHandle,
     job: &CheckJob,
     format: Format,
-    places: Option<Places>,
+    paths: Option<PathMap>,
     output: &mut Output,
 ) -> Result<(), Failure> {
     let id = job.id;
@@ -397,7 +402,7 @@ async fn write(
         Format::Junit => {
             let read = move |reader: holdfast_tables::Reader<'_>| ReportStream::totals(reader, id);
             let mut totals = tables.read(Consistency::Stale, read).await?;
-            let hidden = places.as_ref().map_or(0, Places::hidden);
+            let hidden = paths.as_ref().map_or(0, PathMap::hidden);
             totals.take_away(Verdict::Alive, hidden);
             Some(totals)
         }
@@ -406,7 +411,7 @@ async fn write(
     let options = ReportOptions {
         totals,
         colour: output.is_coloured(),
-        places,
+        places: paths,
         ..ReportOptions::default()
     };
     let (job, all) = (job.clone(), Filter::All);
@@ -420,9 +425,10 @@ async fn write(
 
 /// Lists the start pages and why each could not be read.
 async fn reasons(tables: &TablesHandle, job: &CheckJob) -> Result<String, Failure> {
-    let (id, most) = (job.id, MAX_STARTS);
-    let read =
-        move |reader: holdfast_tables::Reader<'_>| query::results(reader, id, Filter::All, 0, most);
+    let (id, limit) = (job.id, MAX_STARTS);
+    let read = move |reader: holdfast_tables::Reader<'_>| {
+        query::results(reader, id, Filter::All, 0, limit)
+    };
     let results = tables.read(Consistency::Stale, read).await?;
     let starts = results.unwrap_or_default().into_iter();
     let starts = starts.filter(|result| result.source.is_none());
@@ -440,8 +446,8 @@ async fn propose(
     tables: &TablesHandle,
     command: &Command,
 ) -> Result<CheckJob, Failure> {
-    let mut standing = tables.standing();
-    let leads = standing.wait_for(|standing| standing.leads);
+    let mut status = tables.standing();
+    let leads = status.wait_for(|status| status.leads);
     match host.timeout(TIMEOUT, leads).await {
         Ok(Ok(_)) => {}
         Ok(Err(_)) => return Err(CallError::Request(RequestError::Stopped).into()),
@@ -502,6 +508,6 @@ async fn follow(
         }
         // Do not poll on every batch of results: reads delay their writes.
         host.sleep(REST).await;
-        let _ = host.timeout(LOOK, changed.changed()).await;
+        let _ = host.timeout(POLL_INTERVAL, changed.changed()).await;
     }
 }

@@ -26,7 +26,7 @@ impl CheckOptions {
     ///
     /// # Errors
     /// Fails if an option is not a valid header.
-    pub fn tell(&self, links: &mut LinksSection, starts: &[String]) -> Result<(), String> {
+    pub fn configure(&self, links: &mut LinksSection, starts: &[String]) -> Result<(), String> {
         links.exclude.clone_from(&self.exclude);
         links.include.clone_from(&self.include);
         links.accept.clone_from(&self.accept);
@@ -34,6 +34,6 @@ impl CheckOptions {
             ignore_robots: self.ignore_robots,
             ..SiteSection::default()
         };
-        self.credentials.tell(site, links, starts)
+        self.credentials.configure(site, links, starts)
     }
 }

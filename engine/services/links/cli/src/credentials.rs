@@ -22,7 +22,7 @@ pub struct Credentials {
 
 impl Credentials {
     /// Adds the headers to `site`, and writes that into the configuration for the origins of `starts`.
-    pub fn tell(
+    pub fn configure(
         &self,
         mut site: SiteSection,
         links: &mut LinksSection,

@@ -3,10 +3,11 @@
 
 mod check;
 mod check_options;
+mod compat;
+mod console;
 pub mod credentials;
 mod options;
 mod report_file;
-mod talk;
 
 pub use check::{LocalChecker, StartChecker};
 pub use options::completed;
@@ -23,7 +24,7 @@ use std::{process::ExitCode, time::Duration};
 pub enum Links {
     Check(check::Check),
     #[command(flatten)]
-    Talk(talk::Talk),
+    Talk(console::Talk),
 }
 
 /// Options for a link check job.
@@ -115,6 +116,6 @@ pub async fn run(
 ) -> ExitCode {
     match links {
         Links::Check(check) => check.run(host, connection, start).await,
-        Links::Talk(talk) => talk.run(&host, &connection).await,
+        Links::Talk(command) => command.run(&host, &connection).await,
     }
 }

@@ -8,12 +8,12 @@ use toml::{Table, Value};
 /// The file's key for the positional arguments.
 const SITES: &str = "sites";
 
-/// Parses the arguments from `given` and its `matches`, adding the options from the `--config` file. The command line
+/// Parses the arguments from `arguments` and its `matches`, adding the options from the `--config` file. The command line
 /// takes precedence, and repeatable options are combined.
 pub fn completed<Arguments: Parser>(
     mut command: Command,
     matches: &ArgMatches,
-    mut given: Vec<OsString>,
+    mut arguments: Vec<OsString>,
 ) -> Arguments {
     let links = matches.subcommand_matches("links");
     let check = links.and_then(|links| links.subcommand_matches("check"));
@@ -34,17 +34,17 @@ pub fn completed<Arguments: Parser>(
     });
     match more {
         Ok(more) => {
-            let end = given.iter().position(|word| word == "--");
-            let end = end.unwrap_or(given.len());
-            given.splice(end..end, more);
-            Arguments::parse_from(given)
+            let end = arguments.iter().position(|word| word == "--");
+            let end = end.unwrap_or(arguments.len());
+            arguments.splice(end..end, more);
+            Arguments::parse_from(arguments)
         }
         Err(fault) => command.error(ErrorKind::InvalidValue, fault).exit(),
     }
 }
 
 /// Converts the file's options to command-line arguments.
-fn in_file(text: &str, known: &Command, given: &ArgMatches) -> Result<Vec<OsString>, String> {
+fn in_file(text: &str, known: &Command, matches: &ArgMatches) -> Result<Vec<OsString>, String> {
     let table: Table = text
         .parse()
         .map_err(|error: toml::de::Error| error.to_string())?;
@@ -57,10 +57,10 @@ fn in_file(text: &str, known: &Command, given: &ArgMatches) -> Result<Vec<OsStri
         };
         let option = known.get_arguments().find(|option| is_named(option, &name));
         let option = option.ok_or_else(|| unknown(&key, known))?;
-        let is_said =
-            given.value_source(option.get_id().as_str()) == Some(ValueSource::CommandLine);
+        let is_explicit =
+            matches.value_source(option.get_id().as_str()) == Some(ValueSource::CommandLine);
         let adds = matches!(option.get_action(), ArgAction::Append) && name != SITES;
-        if is_said && !adds {
+        if is_explicit && !adds {
             continue;
         }
         for value in values {
@@ -111,10 +111,10 @@ mod tests {
         command.build();
         let matches = command.clone().get_matches_from(line);
         let links = matches.subcommand_matches("links").expect("links");
-        let given = links.subcommand_matches("check").expect("check");
+        let check_matches = links.subcommand_matches("check").expect("check");
         let known = command.find_subcommand("links").expect("links");
         let known = known.find_subcommand("check").expect("check");
-        let words = in_file(text, known, given)?;
+        let words = in_file(text, known, check_matches)?;
         Ok(words
             .into_iter()
             .map(|word| word.into_string().expect("a text"))

@@ -1,6 +1,6 @@
 //! The destination of a report.
 
-use holdfast_cli::os::{self, Output, Place};
+use holdfast_cli::os::{self, Destination, Output};
 use holdfast_host::{Entry, Host};
 use std::{
     io,
@@ -70,7 +70,7 @@ async fn existing_report(host: &Host, file: &Path) -> io::Result<Option<PathBuf>
         return Ok(None);
     }
     // A file that is open but deleted has no canonical path.
-    let Ok(Place::File(path)) = Place::find(&mut file.to_owned(), "") else {
+    let Ok(Destination::File(path)) = Destination::find(&mut file.to_owned(), "") else {
         return Ok(None);
     };
     host.blocking(move |disk| {

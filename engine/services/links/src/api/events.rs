@@ -86,19 +86,19 @@ enum Seen {
 
 impl Follower {
     async fn run(mut self, job: CheckJob) -> Result<(), Gone> {
-        let mut told = None;
+        let mut last_sent = None;
         let mut seen = Seen::Job(Box::new(job));
         loop {
             match seen {
                 Seen::Job(job) if job.status.has_ended() => {
-                    return self.tell(&JobEvent::End(job)).await;
+                    return self.send(&JobEvent::End(job)).await;
                 }
-                Seen::Job(job) if told.as_ref() != Some(&*job) => {
-                    told = Some((*job).clone());
-                    self.tell(&JobEvent::Progress(job)).await?;
+                Seen::Job(job) if last_sent.as_ref() != Some(&*job) => {
+                    last_sent = Some((*job).clone());
+                    self.send(&JobEvent::Progress(job)).await?;
                 }
                 Seen::Job(_) | Seen::Nothing => {}
-                Seen::Deleted => return self.tell(&JobEvent::Deleted).await,
+                Seen::Deleted => return self.send(&JobEvent::Deleted).await,
                 Seen::Stopped => return self.close("the replica has stopped").await,
             }
             if !self.wait().await? {
@@ -110,24 +110,24 @@ impl Follower {
                 };
                 return self.close(reason).await;
             }
-            seen = self.look().await;
+            seen = self.read_job().await;
         }
     }
 
     /// Waits until the job may have changed and the next event may be sent. Returns `false` if the node is stopping.
     async fn wait(&mut self) -> Result<bool, Gone> {
         let (host, changed, closing) = (self.host.clone(), &mut self.changed, &mut self.closing);
-        let news = async {
+        let update = async {
             host.sleep(GAP).await;
             // The sender is dropped with the tables, which the next read detects.
             let _ = changed.changed().await;
         };
         let stop = closing.wait_for(|closing| *closing);
-        let over = async { matches!(first(stop, news).await, First::Other(())) };
+        let over = async { matches!(first(stop, update).await, First::Other(())) };
         self.sender.wait_for(over).await
     }
 
-    async fn look(&self) -> Seen {
+    async fn read_job(&self) -> Seen {
         let id = self.id;
         let read = self
             .tables
@@ -146,15 +146,15 @@ impl Follower {
     }
 
     async fn close(&mut self, detail: &str) -> Result<(), Gone> {
-        self.tell(&JobEvent::Closing(detail.to_owned())).await
+        self.send(&JobEvent::Closing(detail.to_owned())).await
     }
 
-    async fn tell(&mut self, event: &JobEvent) -> Result<(), Gone> {
+    async fn send(&mut self, event: &JobEvent) -> Result<(), Gone> {
         let (name, id, data) = match event {
             JobEvent::Progress(job) => ("progress", event_id(job), json(job)),
             JobEvent::End(job) => ("end", event_id(job), json(job)),
             JobEvent::Deleted => ("deleted", None, detail("the job was deleted")),
-            JobEvent::Closing(why) => ("closing", None, detail(why)),
+            JobEvent::Closing(reason) => ("closing", None, detail(reason)),
         };
         let event = Event {
             name: Some(name),

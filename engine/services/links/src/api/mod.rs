@@ -16,7 +16,7 @@ use crate::{
 };
 use holdfast_api::{
     Backend, Consistency, Problem, ProblemKind, Query, ReplyBody,
-    backend::Carried,
+    backend::CommandResult,
     call::{consistency, cut, decode, json_reply, note_replay},
     conditional::{Conditions, EntityTag, Tags, Verdict as Judged},
     page::{PageRequest, Position, invalid_cursor},
@@ -58,8 +58,8 @@ pub(super) async fn create_job(mut call: Call<'_>) -> Result<Response<ReplyBody>
     let body = call.json_body().await?;
     let command = Command::Create(new_job(decode(&body)?)?);
     let caller = call.caller(&body)?;
-    let carried = call.backend.propose_to::<Links>(caller, &command).await?;
-    let (job, is_replayed) = changed(carried)?;
+    let applied = call.backend.propose_to::<Links>(caller, &command).await?;
+    let (job, is_replayed) = changed(applied)?;
     let mut response = job_reply(&job, is_replayed);
     *response.status_mut() = StatusCode::CREATED;
     let location = format!("/v1/links/jobs/{}", job.id);
@@ -95,15 +95,15 @@ pub(super) async fn get_job(call: Call<'_>) -> Result<Response<ReplyBody>, Probl
     let conditions = Conditions::of(&call.head.headers)?;
     let found = find_job(call.backend, consistency, id).await?;
     let tag = found.as_ref().map(tag);
-    let judged = conditions.judge(tag.as_ref());
-    if judged == Judged::Failed {
+    let verdict = conditions.evaluate(tag.as_ref());
+    if verdict == Judged::Failed {
         return Err(changed_since(found.as_ref()));
     }
     let (Some(job), Some(tag)) = (found, tag) else {
         return Err(no_job(id));
     };
     let mut response = Response::new(ReplyBody::Full(None));
-    if judged == Judged::NotModified {
+    if verdict == Judged::NotModified {
         *response.status_mut() = StatusCode::NOT_MODIFIED;
     } else {
         // The counts are only read for a full response, and may be slightly newer than the job.
@@ -123,16 +123,16 @@ pub(super) async fn get_job(call: Call<'_>) -> Result<Response<ReplyBody>, Probl
 
 /// Cancels a job.
 pub(super) async fn cancel_job(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-    let carried = change_job(&call, |id, version| Command::Cancel { id, version });
-    let (job, is_replayed) = changed(carried.await?)?;
+    let applied = change_job(&call, |id, version| Command::Cancel { id, version });
+    let (job, is_replayed) = changed(applied.await?)?;
     Ok(job_reply(&job, is_replayed))
 }
 
 /// Resumes a job.
 pub(super) async fn resume_job(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     prepare_resume(call.backend, job_id(&call)?).await?;
-    let carried = change_job(&call, |id, version| Command::Resume { id, version });
-    let (job, is_replayed) = changed(carried.await?)?;
+    let applied = change_job(&call, |id, version| Command::Resume { id, version });
+    let (job, is_replayed) = changed(applied.await?)?;
     Ok(job_reply(&job, is_replayed))
 }
 
@@ -140,7 +140,7 @@ pub(super) async fn resume_job(call: Call<'_>) -> Result<Response<ReplyBody>, Pr
 async fn prepare_resume(backend: &Backend, id: JobId) -> Result<(), Problem> {
     let tables = &backend.tables;
     let recorded = tables.required_version().await;
-    if recorded.map_err(|error| backend.not_carried_out(error))? >= RESTART_SINCE {
+    if recorded.map_err(|error| backend.not_applied(error))? >= RESTART_SINCE {
         return Ok(());
     }
 
@@ -151,18 +151,18 @@ async fn prepare_resume(backend: &Backend, id: JobId) -> Result<(), Problem> {
     }
     match tables.record_version().await {
         Err(CallError::NotUpgraded) if status == Some(Status::Cancelled) => Ok(()),
-        result => result.map_err(|error| backend.not_carried_out(error)),
+        result => result.map_err(|error| backend.not_applied(error)),
     }
 }
 
 /// Deletes a job.
 pub(super) async fn delete_job(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-    let carried = change_job(&call, |id, version| Command::Delete { id, version });
-    let carried = carried.await?;
-    carried.outcome.map_err(to_problem)?;
+    let applied = change_job(&call, |id, version| Command::Delete { id, version });
+    let applied = applied.await?;
+    applied.outcome.map_err(to_problem)?;
     let mut response = Response::new(ReplyBody::Full(None));
     *response.status_mut() = StatusCode::NO_CONTENT;
-    note_replay(&mut response, carried.replayed);
+    note_replay(&mut response, applied.replayed);
     Ok(response)
 }
 
@@ -210,7 +210,7 @@ async fn find_job(
 async fn change_job(
     call: &Call<'_>,
     command: impl FnOnce(JobId, Option<u64>) -> Command,
-) -> Result<Carried<Links>, Problem> {
+) -> Result<CommandResult<Links>, Problem> {
     let id = job_id(call)?;
     Query::parse(call.head.uri.query())?.finish()?;
     let caller = call.caller(b"")?;
@@ -337,15 +337,15 @@ fn version(tag: &EntityTag) -> Option<u64> {
 }
 
 /// Returns the job that a command changed, and whether the outcome was replayed.
-fn changed(carried: Carried<Links>) -> Result<(CheckJob, bool), Problem> {
-    match carried.outcome {
-        Ok(Outcome::Job(job)) => Ok((job.without_passwords(), carried.replayed)),
+fn changed(applied: CommandResult<Links>) -> Result<(CheckJob, bool), Problem> {
+    match applied.outcome {
+        Ok(Outcome::Job(job)) => Ok((job.without_passwords(), applied.replayed)),
         // The idempotency key was used for a different kind of command, which its fingerprint should have detected.
         Ok(other) => Err(Problem::new(
             ProblemKind::IdempotencyKeyReused,
             format!("the stored outcome belongs to a different command: {other:?}"),
         )),
-        Err(refused) => Err(to_problem(refused)),
+        Err(error) => Err(to_problem(error)),
     }
 }
 
@@ -383,8 +383,8 @@ fn to_problem(rejection: LinksError) -> Problem {
             Problem::new(ProblemKind::WrongStatus, detail).with("status_of_job", status.name())
         }
         LinksError::Invalid { field, .. } => Problem::bad_request(detail).with("field", field),
-        LinksError::TooMany(most) => {
-            Problem::new(ProblemKind::QuotaReached, detail).with("limit", most)
+        LinksError::TooMany(limit) => {
+            Problem::new(ProblemKind::QuotaReached, detail).with("limit", limit)
         }
     }
 }

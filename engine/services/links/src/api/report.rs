@@ -16,9 +16,9 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 
 /// The maximum number of chunks buffered for a slow client. Reading pauses while the buffer is full.
-const PIECES: usize = 4;
+const MAX_BUFFERED_CHUNKS: usize = 4;
 /// The maximum chunk size, in bytes.
-const PIECE_BYTES: usize = 64 << 10;
+const CHUNK_BYTES: usize = 64 << 10;
 
 /// Writes a report.
 pub(super) async fn links_report(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
@@ -69,11 +69,11 @@ pub(super) async fn links_report(call: Call<'_>) -> Result<Response<ReplyBody>, 
         format,
         &options,
     );
-    let (pieces, body) = mpsc::channel(PIECES);
+    let (chunks, body) = mpsc::channel(MAX_BUFFERED_CHUNKS);
     let (host, timeout) = (call.backend.host.clone(), call.backend.limits.write_timeout);
     call.backend.host.spawn("links-report", async move {
         let _slot = slot;
-        write(&host, report, &pieces, timeout).await;
+        write(&host, report, &chunks, timeout).await;
     });
     let mut response = Response::new(ReplyBody::Fallible(body));
     let headers = response.headers_mut();
@@ -104,7 +104,7 @@ fn accepted(headers: &HeaderMap) -> Result<Format, Problem> {
 async fn write(
     host: &Host,
     mut report: ReportStream,
-    pieces: &mpsc::Sender<Result<Bytes, BrokenOff>>,
+    chunks: &mpsc::Sender<Result<Bytes, BrokenOff>>,
     timeout: Duration,
 ) {
     loop {
@@ -114,13 +114,13 @@ async fn write(
             Err(error) => {
                 tracing::debug!(%error, "report stream aborted");
                 // Abort the body, so that the client does not mistake a partial report for a complete one.
-                let _ = host.timeout(timeout, pieces.send(Err(BrokenOff))).await;
+                let _ = host.timeout(timeout, chunks.send(Err(BrokenOff))).await;
                 return;
             }
         };
         while !text.is_empty() {
-            let piece = text.split_to(text.len().min(PIECE_BYTES));
-            let sent = host.timeout(timeout, pieces.send(Ok(piece))).await;
+            let chunk = text.split_to(text.len().min(CHUNK_BYTES));
+            let sent = host.timeout(timeout, chunks.send(Ok(chunk))).await;
             if !matches!(sent, Ok(Ok(()))) {
                 // The client has disconnected or stalled.
                 return;

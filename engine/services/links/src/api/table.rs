@@ -7,8 +7,8 @@ use holdfast_api::{
     ProblemKind as P, Scope,
     backend::{COMMAND, READ},
     table::{
-        Access, BodyLimit, Caching, Content, Effect, Head, Kind, Operation, Parameter, Path, Place,
-        Reply, RequestBody, Run, Service, schema_of,
+        Access, BodyLimit, Caching, Content, Effect, Head, Kind, Operation, Parameter,
+        ParameterLocation, Path, Reply, RequestBody, Run, Service, schema_of,
     },
 };
 use http::Method;
@@ -75,7 +75,7 @@ const DEFINITION: Service = Service {
 
 const JOB: Parameter = Parameter {
     name: "id",
-    place: Place::Path,
+    place: ParameterLocation::Path,
     kind: Kind::Digits(32),
     about: "The job ID: 32 hexadecimal digits.",
 };

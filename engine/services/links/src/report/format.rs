@@ -142,8 +142,8 @@ impl Format {
             }
             match range.subtype {
                 "*" => Some(Exactness::Kind),
-                wanted => subtype
-                    .eq_ignore_ascii_case(wanted)
+                accepted => subtype
+                    .eq_ignore_ascii_case(accepted)
                     .then_some(Exactness::Exact),
             }
         });
@@ -217,12 +217,12 @@ impl Range<'_> {
 
 /// Reads a weight (RFC 9110, section 12.4.2): `0` to `1` with up to three decimals.
 fn thousandths(text: &str) -> Option<u16> {
-    let (whole, decimals) = text.split_once('.').unwrap_or((text, ""));
+    let (integer, decimals) = text.split_once('.').unwrap_or((text, ""));
     if decimals.len() > 3 || !decimals.bytes().all(|b| b.is_ascii_digit()) {
         return None;
     }
     let part: u16 = format!("{decimals:0<3}").parse().ok()?;
-    match (whole, part) {
+    match (integer, part) {
         ("0", part) => Some(part),
         ("1", 0) => Some(1_000),
         _ => None,

@@ -14,19 +14,20 @@ mod format;
 mod html;
 mod json;
 mod junit;
+mod locations;
 mod occurrences;
-mod places;
 mod sarif;
 mod text;
+pub(crate) mod time;
 mod totals;
 mod unchecked;
 mod unread;
-pub(crate) mod when;
 mod words;
 
+pub use crate::compat::report_aliases::*;
 pub use format::{Format, InvalidFormat};
 pub use holdfast_links_state::compare::{Change, Comparison, ComparisonCounts, NotCompared};
-pub use places::Places;
+pub use locations::PathMap;
 pub use totals::Totals;
 pub use words::{Severity, meaning, severity, title};
 
@@ -44,7 +45,7 @@ pub struct ReportOptions {
     /// Whether text lists only broken links and omits warnings.
     pub only_broken: bool,
     /// Maps URLs to local files, if files were checked.
-    pub places: Option<Places>,
+    pub places: Option<PathMap>,
 }
 
 /// A report being written.

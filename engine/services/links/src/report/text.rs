@@ -58,14 +58,14 @@ impl Text {
         }
     }
 
-    fn place(&self, result: &LinkResult, out: &mut String) {
-        let mut place = String::new();
-        escape::terminal(page_of(result), &mut place);
+    fn location(&self, result: &LinkResult, out: &mut String) {
+        let mut location = String::new();
+        escape::terminal(page_of(result), &mut location);
         if result.line > 0 {
             // Writing to a String does not fail.
-            let _ = write!(place, ":{}:{}", result.line, result.column);
+            let _ = write!(location, ":{}:{}", result.line, result.column);
         }
-        self.styled(DIM, &place, out);
+        self.styled(DIM, &location, out);
     }
 
     fn summary(&self, out: &mut String) {
@@ -100,9 +100,9 @@ impl Text {
             (totals.not_checkable(), "not checkable"),
             (totals.pending(), "without a verdict yet"),
         ];
-        for (count, what) in rest {
+        for (count, label) in rest {
             if count > 0 {
-                let _ = write!(out, ", {count} {what}");
+                let _ = write!(out, ", {count} {label}");
             }
         }
         let links = counted(totals.links(), "link", "links");
@@ -141,7 +141,7 @@ impl Writer for Text {
             }
             self.page = Some(page.to_owned());
         }
-        self.place(result, out);
+        self.location(result, out);
         out.push_str("  ");
         self.styled(style, &format!("{:<VERDICT_WIDTH$}", verdict.name()), out);
         out.push_str("  ");
@@ -175,10 +175,10 @@ impl Writer for Text {
     }
 }
 
-fn counted(count: u64, one: &str, many: &str) -> String {
+fn counted(count: u64, singular: &str, plural: &str) -> String {
     match count {
-        0 => format!("no {many}"),
-        1 => format!("1 {one}"),
-        n => format!("{n} {many}"),
+        0 => format!("no {plural}"),
+        1 => format!("1 {singular}"),
+        n => format!("{n} {plural}"),
     }
 }

@@ -76,8 +76,8 @@ impl Totals {
         counts.filter(|(_, count)| *count > 0)
     }
 
-    fn with(&self, wanted: Severity) -> u64 {
-        let matching = self.iter().filter(|(v, _)| severity(*v) == wanted);
+    fn with(&self, requested: Severity) -> u64 {
+        let matching = self.iter().filter(|(v, _)| severity(*v) == requested);
         matching.map(|(_, count)| count).sum()
     }
 }

@@ -51,13 +51,13 @@ impl Unread {
         }
         let is_unasked = verdict == Verdict::Unverifiable && result.source.is_none();
         if is_unasked && self.starts.len() < MAX_STARTS {
-            let (start, why) = (&result.target, &result.detail);
-            self.starts.push(format!("{start}: {why}"));
+            let (start, reason) = (&result.target, &result.detail);
+            self.starts.push(format!("{start}: {reason}"));
         }
-        if let Some(why) = why(result, verdict)
+        if let Some(reason) = unread_reason(result, verdict)
             && self.is_own(&result.target)
         {
-            *self.links.entry(why).or_default() += 1;
+            *self.links.entry(reason).or_default() += 1;
         }
     }
 
@@ -81,9 +81,9 @@ impl Unread {
             return;
         }
         let mut parts: Vec<String> = Vec::new();
-        for (why, links) in &self.links {
-            let what = if *links == 1 { "link" } else { "links" };
-            parts.push(format!("{links} {what} {why}"));
+        for (reason, links) in &self.links {
+            let noun = if *links == 1 { "link" } else { "links" };
+            parts.push(format!("{links} {noun} {reason}"));
         }
         if self.skipped > 0 {
             parts.push(format!("{} skipped because of limits", self.skipped));
@@ -101,7 +101,7 @@ impl Unread {
 }
 
 /// Returns the reason why an existing page was not read.
-fn why(result: &LinkResult, verdict: Verdict) -> Option<&'static str> {
+fn unread_reason(result: &LinkResult, verdict: Verdict) -> Option<&'static str> {
     Some(match (result.reason.as_str(), verdict) {
         (SCRIPTED, _) => "to pages that need JavaScript",
         ("robots", _) => "disallowed by robots.txt",

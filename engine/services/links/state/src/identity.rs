@@ -22,7 +22,7 @@ pub(crate) fn identity(page: Option<&str>, kind: &str, points_to: &PointsTo<'_>)
     let page = page.unwrap_or_default();
     let bits = match points_to {
         PointsTo::Url(key, None) => fingerprint(&[page, kind, "url", key]),
-        PointsTo::Url(key, Some(place)) => fingerprint(&[page, kind, "url", key, place]),
+        PointsTo::Url(key, Some(fragment)) => fingerprint(&[page, kind, "url", key, fragment]),
         PointsTo::Text(text) => fingerprint(&[page, kind, "text", text]),
     };
     // Combine both halves: the lower half alone is less well mixed.

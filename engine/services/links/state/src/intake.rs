@@ -128,14 +128,14 @@ impl<'c, 'a> Intake<'c, 'a> {
     }
 
     /// Stores the verdict of a target and of the links to it. Returns false if it already had one.
-    pub fn judge_one(&mut self, target: i64, checked: &Checked) -> Result<bool, SqlError> {
+    pub fn store_verdict(&mut self, target: i64, checked: &Checked) -> Result<bool, SqlError> {
         let names = checked.names.as_ref();
         let encoded = names.map(|names| postcard::to_stdvec(names).expect("texts encode"));
         let redirects = match checked.redirects.is_empty() {
             true => String::new(),
             false => serde_json::to_string(&checked.redirects).expect("plain data encodes"),
         };
-        let judged = self.change.execute(
+        let updated_targets = self.change.execute(
             "UPDATE links_targets SET effect = NULL, verdict = ?2, reason = ?3, detail = ?4, status = ?5,
                 final_url = ?6, redirects = ?7, attempts = ?8, wait_ms = ?9, head_ms = ?10, total_ms = ?11,
                 checked_at = ?12, names = ?13
@@ -157,16 +157,16 @@ impl<'c, 'a> Intake<'c, 'a> {
                 planted!(self.mutant, CountedTwice)
             ],
         )?;
-        if judged == 0 {
+        if updated_targets == 0 {
             return Ok(false);
         }
         self.pending -= 1;
         let is_broken = checked.verdict.is_broken();
-        let told = self.change.execute(
+        let updated_links = self.change.execute(
             "UPDATE links_links SET verdict = ?2, broken = ?3 WHERE target = ?1 AND verdict IS NULL",
             params![target, checked.verdict.name(), is_broken],
         )?;
-        self.count(checked.verdict, told as i64);
+        self.count(checked.verdict, updated_links as i64);
         if let (false, Some(names)) = (is_broken, names) {
             let pointing = self.change.all(
                 "SELECT id, fragment FROM links_links WHERE target = ?1 AND fragment IS NOT NULL",
@@ -264,11 +264,11 @@ impl<'c, 'a> Intake<'c, 'a> {
                 fragment,
             } => {
                 fragment_of = fragment.as_deref();
-                let wanted = match &url {
+                let resolved = match &url {
                     Some(url) => self.target(source, depth, url, found.kind)?,
                     None => Err("not_a_url"),
                 };
-                match wanted {
+                match resolved {
                     Ok(known) => {
                         own_url = (known.url != *text).then_some(text.as_str());
                         target = Some(known);
@@ -508,7 +508,7 @@ impl<'c, 'a> Intake<'c, 'a> {
 
     /// Returns whether a host has reached its target limit. If not, counts one more target.
     fn is_full(&self, host: &str) -> Result<bool, SqlError> {
-        let taken = self.change.execute(
+        let updated = self.change.execute(
             "INSERT INTO links_hosts (job, host, targets) VALUES (?1, ?2, 1)
              ON CONFLICT (job, host) DO UPDATE SET targets = targets + 1 WHERE targets < ?3",
             params![
@@ -517,17 +517,17 @@ impl<'c, 'a> Intake<'c, 'a> {
                 self.job.options.max_targets_per_host.cast_signed()
             ],
         )?;
-        Ok(taken == 0)
+        Ok(updated == 0)
     }
 
     /// Returns whether a family of URLs that differ only in their dates has reached its limit. If not, counts one more.
     fn is_endless(&self, family: &str) -> Result<bool, SqlError> {
-        let taken = self.change.execute(
+        let updated = self.change.execute(
             "INSERT INTO links_calendars (job, prefix, dates) VALUES (?1, ?2, 1)
              ON CONFLICT (job, prefix) DO UPDATE SET dates = dates + 1 WHERE dates < ?3",
             params![self.number, family, traps::MAX_DATES],
         )?;
-        Ok(taken == 0)
+        Ok(updated == 0)
     }
 
     /// Re-enqueues the targets of a resumed job that have no verdict and are not waiting for another target.

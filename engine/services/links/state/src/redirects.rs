@@ -27,7 +27,7 @@ const LOOP: &str = "redirect_loop";
 pub const RECOVERED: &str = "recovered";
 
 /// A stored target, with the fields that redirect handling needs.
-struct Asked {
+struct StoredTarget {
     id: i64,
     url: String,
     hops: u32,
@@ -41,7 +41,7 @@ struct Asked {
 }
 
 /// The end of a chain of targets that have no verdict.
-enum Way {
+enum ChainEnd {
     /// A target whose check is in progress.
     Open,
     /// The chain loops back to its start.
@@ -52,12 +52,12 @@ enum Way {
 
 impl Intake<'_, '_> {
     /// Stores a target's verdict, and propagates it to all targets that wait for it.
-    pub fn judge(&mut self, target: i64, checked: &Checked) -> Result<(), SqlError> {
-        if !self.judge_one(target, checked)? {
+    pub fn record_verdict(&mut self, target: i64, checked: &Checked) -> Result<(), SqlError> {
+        if !self.store_verdict(target, checked)? {
             return Ok(());
         }
-        let mut judged = VecDeque::from([target]);
-        while let Some(next) = judged.pop_front() {
+        let mut resolved = VecDeque::from([target]);
+        while let Some(next) = resolved.pop_front() {
             let waiting = self.change.all(
                 "SELECT id FROM links_targets WHERE next = ?1 AND verdict IS NULL ORDER BY id",
                 [next],
@@ -66,11 +66,11 @@ impl Intake<'_, '_> {
             if waiting.is_empty() {
                 continue;
             }
-            let end = self.asked(next)?;
+            let end = self.load_target(next)?;
             for target in waiting {
-                let own = self.asked(target)?;
-                if self.judge_by(&own, &end)? {
-                    judged.push_back(target);
+                let own = self.load_target(target)?;
+                if self.derive_verdict(&own, &end)? {
+                    resolved.push_back(target);
                 }
             }
         }
@@ -81,51 +81,51 @@ impl Intake<'_, '_> {
     pub fn hand_over(&mut self, task: &Task, checked: &Checked, url: &str) -> Result<(), SqlError> {
         let Ok(url) = Url::parse(url) else {
             // The URL was written by a version that parses URLs differently.
-            return self.ask_to_the_end(&self.asked(task.target)?);
+            return self.requeue_with_redirects(&self.load_target(task.target)?);
         };
         self.remember(task.target, checked)?;
-        let own = self.asked(task.target)?;
+        let own = self.load_target(task.target)?;
         if own.has_verdict {
             return Ok(());
         }
         let known = self.known(&url)?;
         if known.is_none() && own.hops as usize >= MAX_REDIRECTS {
             let far = too_many(&own.checked, own.checked.redirects.clone());
-            return self.judge(own.id, &far);
+            return self.record_verdict(own.id, &far);
         }
         let next = self.target_of_redirect(task, &url)?;
-        let way = match next.verdict {
-            Some(_) => Way::Open,
-            None => self.way(&own, next.id)?,
+        let chain_end = match next.verdict {
+            Some(_) => ChainEnd::Open,
+            None => self.chain_end(&own, next.id)?,
         };
-        match way {
-            Way::Open => {
+        match chain_end {
+            ChainEnd::Open => {
                 self.change.execute(
                     "UPDATE links_targets SET next = ?2 WHERE id = ?1",
                     params![own.id, next.id],
                 )?;
                 if next.verdict.is_some() {
-                    let end = self.asked(next.id)?;
+                    let end = self.load_target(next.id)?;
                     if let Some(checked) = through(&own, &end) {
-                        return self.judge(own.id, &checked);
+                        return self.record_verdict(own.id, &checked);
                     }
-                    return self.ask_to_the_end(&own);
+                    return self.requeue_with_redirects(&own);
                 }
                 Ok(())
             }
-            Way::Far(redirects) => {
+            ChainEnd::Far(redirects) => {
                 let far = too_many(&own.checked, redirects);
-                self.judge(own.id, &far)
+                self.record_verdict(own.id, &far)
             }
-            Way::Round(redirects) => {
+            ChainEnd::Round(redirects) => {
                 // A different spelling of the same key may get a different response.
                 let is_same = redirects.last().is_some_and(|last| last.to == own.url);
                 if !is_same {
-                    return self.ask_to_the_end(&own);
+                    return self.requeue_with_redirects(&own);
                 }
                 let detail = format!("redirect loop at {}", Url::parse(&own.url).unwrap_or(url));
                 let round = leads_nowhere(&own.checked, redirects, LOOP, detail);
-                self.judge(own.id, &round)
+                self.record_verdict(own.id, &round)
             }
         }
     }
@@ -135,7 +135,7 @@ impl Intake<'_, '_> {
         if let Some(known) = self.known(url)? {
             return Ok(known);
         }
-        let from = self.asked(task.target)?;
+        let from = self.load_target(task.target)?;
         let depth = from.depth + 1;
         // The redirect destination of a start page counts as a start page.
         let is_crawled = task.referer.is_none() || self.is_page_to_crawl(url, depth)?;
@@ -160,7 +160,7 @@ impl Intake<'_, '_> {
         if known.verdict != Some(Verdict::RedirectLoop) {
             return Ok(known);
         }
-        let own = self.asked(known.id)?;
+        let own = self.load_target(known.id)?;
         if !is_cut(&own) {
             return Ok(known);
         }
@@ -170,7 +170,7 @@ impl Intake<'_, '_> {
             [known.id],
         )?;
         self.pending += 1;
-        self.ask_to_the_end(&own)?;
+        self.requeue_with_redirects(&own)?;
         Ok(Known {
             verdict: None,
             ..known
@@ -178,15 +178,15 @@ impl Intake<'_, '_> {
     }
 
     /// Derives a waiting target's verdict from the target that it waits for. Returns whether a verdict was stored.
-    fn judge_by(&mut self, own: &Asked, end: &Asked) -> Result<bool, SqlError> {
+    fn derive_verdict(&mut self, own: &StoredTarget, end: &StoredTarget) -> Result<bool, SqlError> {
         match through(own, end) {
-            Some(checked) => self.judge_one(own.id, &checked),
-            None => self.ask_to_the_end(own).map(|()| false),
+            Some(checked) => self.store_verdict(own.id, &checked),
+            None => self.requeue_with_redirects(own).map(|()| false),
         }
     }
 
     /// Enqueues a target again, this time following its redirects to the end.
-    fn ask_to_the_end(&mut self, own: &Asked) -> Result<(), SqlError> {
+    fn requeue_with_redirects(&mut self, own: &StoredTarget) -> Result<(), SqlError> {
         let page: Option<String> = match own.found_on {
             None => None,
             Some(page) => self.change.first(
@@ -241,24 +241,24 @@ impl Intake<'_, '_> {
     }
 
     /// Follows the chain of waiting targets that starts at `from`.
-    fn way(&self, own: &Asked, from: i64) -> Result<Way, SqlError> {
+    fn chain_end(&self, own: &StoredTarget, from: i64) -> Result<ChainEnd, SqlError> {
         let mut redirects = own.checked.redirects.clone();
         let mut at = from;
         while redirects.len() <= MAX_REDIRECTS {
             if at == own.id {
-                return Ok(Way::Round(redirects));
+                return Ok(ChainEnd::Round(redirects));
             }
-            let step = self.asked(at)?;
+            let step = self.load_target(at)?;
             let Some(next) = step.next.filter(|_| !step.has_verdict) else {
-                return Ok(Way::Open);
+                return Ok(ChainEnd::Open);
             };
             redirects.extend(step.checked.redirects);
             at = next;
         }
-        Ok(Way::Far(redirects))
+        Ok(ChainEnd::Far(redirects))
     }
 
-    fn asked(&self, target: i64) -> Result<Asked, SqlError> {
+    fn load_target(&self, target: i64) -> Result<StoredTarget, SqlError> {
         self.change.one(
             "SELECT url, hops, found_on, depth, crawled, next, verdict, reason, detail, status, final_url, redirects,
                 attempts, wait_ms, head_ms, total_ms, names
@@ -269,7 +269,7 @@ impl Intake<'_, '_> {
                 let verdict = verdict.and_then(|name| Verdict::named(&name));
                 let redirects: String = row.get(11)?;
                 let names: Option<Vec<u8>> = row.get(16)?;
-                Ok(Asked {
+                Ok(StoredTarget {
                     id: target,
                     url: row.get(0)?,
                     hops: row.get(1)?,
@@ -304,15 +304,15 @@ impl Intake<'_, '_> {
 }
 
 /// Whether the target's chain was cut short only because redirects leading to the target counted against the limit.
-fn is_cut(asked: &Asked) -> bool {
-    let checked = &asked.checked;
+fn is_cut(target: &StoredTarget) -> bool {
+    let checked = &target.checked;
     checked.verdict == Verdict::RedirectLoop
         && checked.reason == TOO_MANY
         && checked.redirects.len() <= MAX_REDIRECTS
 }
 
 /// Derives the result of `own`, which redirects to `end`. Returns `None` if it cannot be derived.
-fn through(own: &Asked, end: &Asked) -> Option<Checked> {
+fn through(own: &StoredTarget, end: &StoredTarget) -> Option<Checked> {
     let (first, last) = (&own.checked, &end.checked);
     let redirects: Vec<Redirect> = first
         .redirects
@@ -356,7 +356,7 @@ fn through(own: &Asked, end: &Asked) -> Option<Checked> {
 }
 
 /// Returns the verdict of `end`, with the attempts and timings of both targets combined.
-fn joined(own: &Asked, end: &Asked) -> Checked {
+fn joined(own: &StoredTarget, end: &StoredTarget) -> Checked {
     let (first, last) = (&own.checked, &end.checked);
     Checked {
         final_url: Some(last.final_url.clone().unwrap_or_else(|| end.url.clone())),

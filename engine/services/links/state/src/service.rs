@@ -116,7 +116,7 @@ fn take_in(
     if let Some(Onward::Unasked(url)) = &checked.onward {
         intake.hand_over(task, &checked, url)?;
     } else {
-        intake.judge(task.target, &checked)?;
+        intake.record_verdict(task.target, &checked)?;
         let has_found = checked.onward.is_some() || !checked.links.is_empty();
         if checked.is_page || has_found {
             intake.add_page(task, &checked)?;
@@ -190,7 +190,7 @@ fn starts(new: &NewJob) -> Result<Vec<url::Url>, Fault<LinksError>> {
 
 fn check_options(new: &NewJob) -> Result<(), Fault<LinksError>> {
     let options = &new.options;
-    for (field, value, least, most) in [
+    for (field, value, min, max) in [
         ("max_depth", u64::from(options.max_depth), 0, 10_000),
         ("max_pages", options.max_pages, 1, 10_000_000),
         ("max_targets", options.max_targets, 1, 10_000_000),
@@ -210,11 +210,8 @@ fn check_options(new: &NewJob) -> Result<(), Fault<LinksError>> {
             MAX_WAIT_MS,
         ),
     ] {
-        if value < least || value > most {
-            return Err(invalid(
-                field,
-                format!("must be between {least} and {most}"),
-            ));
+        if value < min || value > max {
+            return Err(invalid(field, format!("must be between {min} and {max}")));
         }
     }
     match &options.path_prefix {
@@ -250,7 +247,7 @@ fn create(
     let starts: Vec<String> = starts.into_iter().map(String::from).collect();
     let number = insert(change, &starts, new, now)?;
     begin_due(links, change)?;
-    answer(change, number)
+    job_outcome(change, number)
 }
 
 fn insert(
@@ -355,7 +352,7 @@ fn found(
     }
 }
 
-fn answer(change: &Change<'_>, number: i64) -> Result<Outcome, Fault<LinksError>> {
+fn job_outcome(change: &Change<'_>, number: i64) -> Result<Outcome, Fault<LinksError>> {
     let job = query::by_number(**change, number)?.expect("it has just been changed");
     Ok(Outcome::Job(Box::new(job)))
 }
@@ -387,7 +384,7 @@ fn cancel(
         params![number, change.time().as_nanos().cast_signed()],
     )?;
     begin_due(links, change)?;
-    answer(change, number)
+    job_outcome(change, number)
 }
 
 fn resume(
@@ -430,7 +427,7 @@ fn resume(
     if intake.finish()? {
         end(links, change, number)?;
     }
-    answer(change, number)
+    job_outcome(change, number)
 }
 
 /// Deletes the results of a failed job, so that it starts over. It has read no page, so there are few.

@@ -2,11 +2,11 @@
 
 use holdfast_tables::{Change, Reader, SqlError, params};
 
-/// The maximum work per command, measured in link rows; see [`Piece::weight`].
+/// The maximum work per command, measured in link rows; see [`Deletion::weight`].
 const SWEEP_ROWS: usize = 1_000;
 
 /// A statement that removes rows of a job.
-struct Piece {
+struct Deletion {
     /// The SQL, whose parameters are the job and the row limit.
     sql: &'static str,
     /// The cost of a row relative to a link row. Targets store anchor names, which take many database pages for large
@@ -14,28 +14,28 @@ struct Piece {
     weight: usize,
 }
 
-const PIECES: [Piece; 5] = [
-    Piece {
+const DELETIONS: [Deletion; 5] = [
+    Deletion {
         sql: "DELETE FROM links_links WHERE id IN
             (SELECT id FROM links_links WHERE job = ?1 ORDER BY id LIMIT ?2)",
         weight: 1,
     },
-    Piece {
+    Deletion {
         sql: "DELETE FROM links_targets WHERE id IN
             (SELECT id FROM links_targets WHERE job = ?1 ORDER BY key LIMIT ?2)",
         weight: 4,
     },
-    Piece {
+    Deletion {
         sql: "DELETE FROM links_hosts WHERE job = ?1 AND host IN
             (SELECT host FROM links_hosts WHERE job = ?1 ORDER BY host LIMIT ?2)",
         weight: 1,
     },
-    Piece {
+    Deletion {
         sql: "DELETE FROM links_calendars WHERE job = ?1 AND prefix IN
             (SELECT prefix FROM links_calendars WHERE job = ?1 ORDER BY prefix LIMIT ?2)",
         weight: 1,
     },
-    Piece {
+    Deletion {
         sql: "DELETE FROM links_verdicts WHERE job = ?1 AND verdict IN
             (SELECT verdict FROM links_verdicts WHERE job = ?1 ORDER BY verdict LIMIT ?2)",
         weight: 1,
@@ -59,13 +59,13 @@ pub fn sweep(change: &Change<'_>) -> Result<bool, SqlError> {
             |row| row.get(0),
         )?;
         let Some(job) = job else { return Ok(true) };
-        for piece in &PIECES {
-            let limit = left / piece.weight;
-            let removed = change.execute(piece.sql, params![job, limit as i64])?;
+        for deletion in &DELETIONS {
+            let limit = left / deletion.weight;
+            let removed = change.execute(deletion.sql, params![job, limit as i64])?;
             if removed == limit {
                 return Ok(false);
             }
-            left -= removed * piece.weight;
+            left -= removed * deletion.weight;
         }
         change.execute("DELETE FROM links_deleted WHERE job = ?1", [job])?;
         // Charge for each job, so that the work is also bounded for many small jobs.

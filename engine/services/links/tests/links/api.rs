@@ -39,18 +39,18 @@ fn all_pages(node: &TestNode, target: &str, list: &str, limit: usize) -> Vec<Val
     let mut items = Vec::new();
     let mut next = format!("{target}limit={limit}");
     loop {
-        let answer = node.get(&next);
-        let page = answer.expect_json();
+        let response = node.get(&next);
+        let page = response.expect_json();
         let found = page[list].as_array().expect("a list").clone();
         let cursor = page["next"].as_str();
         assert!(found.len() <= limit);
         assert!(found.len() == limit || cursor.is_none(), "a page is full");
         items.extend(found);
         let Some(cursor) = cursor else {
-            assert!(!answer.headers.contains_key("link"));
+            assert!(!response.headers.contains_key("link"));
             return items;
         };
-        let link = &answer.headers["link"];
+        let link = &response.headers["link"];
         let (target, relation) = link[1..].split_once('>').expect("a link");
         assert_eq!(relation, "; rel=\"next\"");
         assert!(target.contains(cursor), "{target}");
@@ -79,7 +79,7 @@ fn a_site_is_checked_and_every_link_has_its_verdict() {
     );
     let of = |path: &str| {
         let target = site.url(path);
-        let found = results.iter().find(|one| one["target"] == target);
+        let found = results.iter().find(|result| result["target"] == target);
         found.unwrap_or_else(|| panic!("no {path} in {results:#?}"))
     };
     assert_eq!(of("/gone")["verdict"], "dead");
@@ -122,7 +122,7 @@ fn a_run_is_compared_with_the_one_before() {
     site.change("/b", "404 Not Found");
     site.hold("/a");
     let second = start_check(&node, &site);
-    wait_for("a page that is held", || site.asked("/a") > 1);
+    wait_for("a page that is held", || site.request_count("/a") > 1);
     let running = node.get(&second).expect_json();
     assert_eq!(running["status"], "running");
     assert!(running.get("comparison").is_none(), "{running}");
@@ -171,11 +171,11 @@ fn pages_lead_from_one_to_the_next() {
     let (node, site) = (start(), Site::start());
     let job = start_check(&node, &site);
     wait_until_over(&node, &job);
-    let whole = node.get(&format!("{job}/results")).expect_json();
-    let whole = whole["results"].as_array().expect("results");
-    for limit in [1, 3, whole.len()] {
+    let unpaged = node.get(&format!("{job}/results")).expect_json();
+    let unpaged = unpaged["results"].as_array().expect("results");
+    for limit in [1, 3, unpaged.len()] {
         let paged = all_pages(&node, &format!("{job}/results?"), "results", limit);
-        assert_eq!(paged, *whole, "{limit}");
+        assert_eq!(paged, *unpaged, "{limit}");
     }
     let broken = all_pages(
         &node,
@@ -209,7 +209,7 @@ fn pages_lead_from_one_to_the_next() {
 }
 
 #[test]
-fn what_cannot_be_a_job_is_refused() {
+fn what_cannot_be_a_job_is_rejected() {
     let node = start();
     for (body, field) in [
         (json!({}), "start_urls"),
@@ -273,8 +273,8 @@ fn what_cannot_be_a_job_is_refused() {
 fn what_is_not_there_is_not_found() {
     let node = start();
     for target in ["", "/results", "/report", "/events", "?consistency=stale"] {
-        let answer = node.get(&format!("{NO_JOB}{target}"));
-        answer.expect_problem(404, "not-found");
+        let response = node.get(&format!("{NO_JOB}{target}"));
+        response.expect_problem(404, "not-found");
         let malformed = node.get(&format!("{JOBS}/7{target}"));
         malformed.expect_problem(400, "bad-request");
     }
@@ -316,7 +316,7 @@ fn a_failed_job_starts_over_when_resumed() {
     let failed = resume();
     assert_eq!(failed["status"], "failed");
     assert_eq!(failed["verdicts"], json!({"dead": 1}));
-    assert_eq!(site.asked("/"), 2);
+    assert_eq!(site.request_count("/"), 2);
 
     site.change("/", "200 OK");
     let completed = resume();
@@ -331,10 +331,10 @@ fn a_job_is_stopped_resumed_and_deleted_by_who_knows_its_version() {
     let (node, site) = (start(), Site::start());
     site.hold("/a");
     let job = start_check(&node, &site);
-    let tag = |answer: &Response| format!("If-Match: {}", answer.headers["etag"]);
+    let tag = |response: &Response| format!("If-Match: {}", response.headers["etag"]);
     let order =
         |verb: &str, headers: &[&str]| node.request("POST", &format!("{job}/{verb}"), headers, b"");
-    wait_for("a page that is held", || site.asked("/a") > 0);
+    wait_for("a page that is held", || site.request_count("/a") > 0);
     let running = node.get(&job);
     assert_eq!(running.expect_json()["status"], "running");
     // Progress changes the tag, and not what If-Match looks at.
@@ -376,7 +376,7 @@ fn a_job_is_stopped_resumed_and_deleted_by_who_knows_its_version() {
 }
 
 #[test]
-fn a_request_with_a_key_is_carried_out_once() {
+fn a_request_with_a_key_is_executed_once() {
     let (node, site) = (start(), Site::start());
     let body = json!({"start_urls": [site.url("/")]});
     let key = "Idempotency-Key: \"once\"";
@@ -398,11 +398,11 @@ fn a_request_with_a_key_is_carried_out_once() {
     for replayed in [None, Some("true")] {
         let deleted = node.request("DELETE", job, &[key], b"");
         assert_eq!(deleted.status, 204);
-        let told = deleted
+        let header = deleted
             .headers
             .get("idempotent-replayed")
             .map(String::as_str);
-        assert_eq!(told, replayed);
+        assert_eq!(header, replayed);
     }
 }
 
@@ -450,29 +450,29 @@ fn reports_come_in_every_format() {
 }
 
 #[test]
-fn events_tell_progress_and_the_end() {
+fn events_report_progress_and_the_end() {
     let (node, site) = (start(), Site::start());
     site.hold("/a");
     let job = start_check(&node, &site);
     let target = format!("{job}/events");
-    let told = std::thread::scope(|scope| {
+    let received = std::thread::scope(|scope| {
         let reading = scope.spawn(|| node.stream(&target, &["Last-Event-ID: \"1.2\""]));
-        wait_for("a page that is held", || site.asked("/a") > 0);
+        wait_for("a page that is held", || site.request_count("/a") > 0);
         std::thread::sleep(Duration::from_millis(500));
         site.release();
         reading.join().expect("it is read to its end")
     });
-    assert_eq!(told.0["content-type"], "text/event-stream");
-    let told = events(&told.1);
-    let names: BTreeSet<&str> = told.iter().map(|(name, _)| name.as_str()).collect();
+    assert_eq!(received.0["content-type"], "text/event-stream");
+    let received = events(&received.1);
+    let names: BTreeSet<&str> = received.iter().map(|(name, _)| name.as_str()).collect();
     assert_eq!(names, BTreeSet::from(["progress", "end"]));
-    let (last, job) = told.last().expect("an event");
+    let (last, job) = received.last().expect("an event");
     assert_eq!(
         (last.as_str(), &job["status"]),
         ("end", &json!("completed"))
     );
     assert!(
-        told.windows(2).all(|two| two[0].1 != two[1].1),
+        received.windows(2).all(|two| two[0].1 != two[1].1),
         "only what is new"
     );
     // Of what has ended there is nothing to be told but that.
@@ -491,11 +491,14 @@ fn events_end_when_the_node_stops() {
     stream.write_all(request.as_bytes()).expect("sent");
     let mut reader = BufReader::new(stream);
     assert_eq!(read_head(&mut reader).0, 200);
-    wait_for("a page that is held", || site.asked("/a") > 0);
+    wait_for("a page that is held", || site.request_count("/a") > 0);
     node.begin_shutdown(Duration::from_secs(10));
     let lines: Vec<String> = reader.lines().map_while(Result::ok).collect();
-    let mut told = lines.iter().filter(|line| line.starts_with("event: "));
-    assert_eq!(told.next_back().map(String::as_str), Some("event: closing"));
+    let mut received = lines.iter().filter(|line| line.starts_with("event: "));
+    assert_eq!(
+        received.next_back().map(String::as_str),
+        Some("event: closing")
+    );
     site.release();
 }
 
@@ -510,7 +513,7 @@ fn changes_are_in_the_audit_log() {
     node.request("DELETE", &jobs[0], &[], b"")
         .expect_problem(404, "not-found");
     let entries = all_pages(&node, "/v1/audit?", "entries", 2);
-    let told: Vec<(&str, &str)> = entries
+    let recorded: Vec<(&str, &str)> = entries
         .iter()
         .map(|entry| {
             assert_eq!(entry["actor"], "anonymous");
@@ -527,7 +530,7 @@ fn changes_are_in_the_audit_log() {
         ("linksCreateJob", &ids[1]),
         ("linksCreateJob", &ids[0]),
     ];
-    assert_eq!(told, expected, "the newest first");
+    assert_eq!(recorded, expected, "the newest first");
     let letters = node.get("/v1/outbox/dead-letters").expect_json();
     assert_eq!(letters, json!({"letters": []}));
     node.post("/v1/outbox/dead-letters/7/revive", "")

@@ -113,7 +113,7 @@ fn check(ensemble: &Ensemble) -> Result<(), String> {
 impl Graph<'_> {
     fn data(&self, all: &[f64]) -> Data {
         match self.ensemble.datatype {
-            DataType::F32 => Data::F32(all.iter().map(|one| *one as f32).collect()),
+            DataType::F32 => Data::F32(all.iter().map(|value| *value as f32).collect()),
             _ => Data::F64(all.to_vec()),
         }
     }
@@ -150,8 +150,8 @@ impl Graph<'_> {
             View::Floor => self.apply("Floor", &[INPUT]),
             View::Truncated => {
                 let (sign, magnitude) = (self.apply("Sign", &[INPUT]), self.apply("Abs", &[INPUT]));
-                let whole = self.apply("Floor", &[&magnitude]);
-                self.apply("Mul", &[&sign, &whole])
+                let integer = self.apply("Floor", &[&magnitude]);
+                self.apply("Mul", &[&sign, &integer])
             }
             View::ZeroIsMissing => {
                 let (magnitude, missing) =

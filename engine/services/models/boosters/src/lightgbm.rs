@@ -59,7 +59,8 @@ pub fn read(file: &[u8]) -> Result<Ensemble, String> {
     if targets == 0 || !blocks.len().is_multiple_of(targets) {
         return Err("its last iteration is incomplete".to_owned());
     }
-    let tree = |(at, block)| tree(block, at % targets).map_err(|why| format!("tree {at}: {why}"));
+    let tree =
+        |(at, block)| tree(block, at % targets).map_err(|reason| format!("tree {at}: {reason}"));
     let trees: Vec<Tree> = blocks
         .iter()
         .enumerate()

@@ -176,12 +176,13 @@ pub fn read(file: &[u8]) -> Result<Ensemble, String> {
     let (mut used, mut notes) = (forest.trees.len(), Vec::new());
     if learner.attributes.contains_key("best_iteration") {
         let iterations = count(&learner.attributes, "best_iteration")? + 1;
-        let each = targets * count(&forest.gbtree_model_param, "num_parallel_tree")?.max(1);
+        let trees_per_iteration =
+            targets * count(&forest.gbtree_model_param, "num_parallel_tree")?.max(1);
         let best = forest
             .iteration_indptr
             .get(iterations)
             .copied()
-            .unwrap_or(iterations.saturating_mul(each));
+            .unwrap_or(iterations.saturating_mul(trees_per_iteration));
         if best < used && learner.attributes.contains_key("scikit_learn") {
             used = best;
             notes.push(format!("the {iterations} iterations up to the best are used, as by the scikit-learn estimator"));
@@ -192,7 +193,7 @@ pub fn read(file: &[u8]) -> Result<Ensemble, String> {
     let tree = |(at, stored)| {
         let (target, weight) = (forest.tree_info.get(at), weights.get(at).unwrap_or(&1.0));
         tree(stored, *target.unwrap_or(&targets), *weight)
-            .map_err(|why| format!("tree {at}: {why}"))
+            .map_err(|reason| format!("tree {at}: {reason}"))
     };
     let trees: Vec<Tree> = forest.trees[..used]
         .iter()

@@ -126,7 +126,9 @@ fn categories(file: &[u8]) -> Value {
     };
     let stored: Categories = serde_json::from_str(stored).unwrap();
     let features = stored.features.iter();
-    features.map(|one| json!([one.index, one.values])).collect()
+    features
+        .map(|feature| json!([feature.index, feature.values]))
+        .collect()
 }
 
 fn lightgbm_frame(infos: &str, listed: &str, lists: &str) -> Vec<u8> {

@@ -10,7 +10,7 @@ use clap::{Args, Subcommand};
 use holdfast_cli::{
     Connection, Failure, finish,
     os::{
-        files::{is_folder, read_input, real_path},
+        files::{is_directory, read_input, real_path},
         s3::is_url,
     },
     print_json,
@@ -97,7 +97,7 @@ fn read(file: &Path) -> Result<Vec<u8>, Failure> {
 /// Reads a model file, with the external weights that it names.
 fn read_model(file: &Path) -> Result<Vec<u8>, Failure> {
     let mut external = |location: &str| {
-        let (location, folder) = (
+        let (location, directory) = (
             Path::new(location),
             file.parent()
                 .filter(|_| real_path(file).is_some() || is_url(file)),
@@ -105,9 +105,9 @@ fn read_model(file: &Path) -> Result<Vec<u8>, Failure> {
         let is_inside = location
             .components()
             .all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
-        let path = folder
+        let path = directory
             .filter(|_| is_inside)
-            .map(|folder| folder.join(location.strip_prefix(".").unwrap_or(location)));
+            .map(|directory| directory.join(location.strip_prefix(".").unwrap_or(location)));
         let path = path
             .filter(|path| real_path(path).is_some() || is_url(path))
             .ok_or("it must be a file in the model's directory")?;
@@ -116,7 +116,9 @@ fn read_model(file: &Path) -> Result<Vec<u8>, Failure> {
     let model = read(file)?;
     let inlined =
         holdfast_onnx::inline_external_data(&model, MAX_FILE_BYTES as usize, &mut external);
-    Ok(inlined.map_err(|why| about(file, why))?.unwrap_or(model))
+    Ok(inlined
+        .map_err(|reason| about(file, reason))?
+        .unwrap_or(model))
 }
 
 fn examples(inputs: &[Named], outputs: &[Named]) -> Box<RawValue> {
@@ -138,18 +140,19 @@ impl Add {
             columns: self.columns.clone(),
         };
         if let Some(file) = &self.golden {
-            let (inputs, outputs) = read_examples(&read(file)?).map_err(|why| about(file, why))?;
+            let (inputs, outputs) =
+                read_examples(&read(file)?).map_err(|reason| about(file, reason))?;
             package.golden = Some(examples(&inputs, &outputs));
         }
         if let Some(file) = &self.sample {
             let is_json = file
                 .extension()
                 .is_some_and(|ending| ending.eq_ignore_ascii_case("json"));
-            let given = is_json
+            let parsed = is_json
                 .then(|| read(file))
                 .transpose()?
                 .and_then(|bytes| read_examples(&bytes).ok());
-            let inputs = match given {
+            let inputs = match parsed {
                 Some((inputs, _)) => inputs,
                 None => self
                     .table(onnx, file, &mut package.columns)
@@ -176,9 +179,11 @@ impl Add {
         use holdfast_tensor::categories::{CATEGORIES_KEY, Categories};
 
         const SAMPLE_ROWS: usize = 1_000;
-        let converted = holdfast_boosters::convert(onnx).map_err(|why| about(&self.file, why))?;
+        let converted =
+            holdfast_boosters::convert(onnx).map_err(|reason| about(&self.file, reason))?;
         let onnx = converted.as_ref().map_or(onnx, |converted| &converted.onnx);
-        let mut described = holdfast_onnx::describe(onnx).map_err(|why| about(&self.file, why))?;
+        let mut described =
+            holdfast_onnx::describe(onnx).map_err(|reason| about(&self.file, reason))?;
         if described
             .metadata
             .contains_key(holdfast_tensor::text::TOKENIZER_KEY)
@@ -194,7 +199,7 @@ impl Add {
         let mut is_split = false;
         if let Some(json) = described.metadata.get(CATEGORIES_KEY) {
             let categories: Categories =
-                serde_json::from_str(json).map_err(|why| about(&self.file, why))?;
+                serde_json::from_str(json).map_err(|reason| about(&self.file, reason))?;
             if let Some(inputs) = categories.column_inputs(&described.signature, columns) {
                 described.signature.inputs = inputs;
                 is_split = true;
@@ -243,7 +248,7 @@ impl Add {
             Ok(shown) => Ok(shown
                 .versions
                 .into_iter()
-                .filter(|one| Some(one.number) == shown.model.live)
+                .filter(|version| Some(version.number) == shown.model.live)
                 .flat_map(|live| live.columns)
                 .collect()),
             Err(error) if error.problem_kind().is_some() => Ok(Vec::new()),
@@ -264,7 +269,7 @@ impl Add {
             ("runtime", self.runtime.as_deref()),
             ("tolerance", self.tolerance.as_deref()),
         ];
-        let mut body = match is_folder(&self.file) {
+        let mut body = match is_directory(&self.file) {
             true => self.embedding.read(&self.file)?,
             false if self.embedding.is_given() => {
                 return Err(about(

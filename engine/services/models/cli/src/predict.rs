@@ -71,7 +71,7 @@ fn failed(error: holdfast_predict::Error) -> Failure {
 }
 
 /// Returns the outputs. Prints the reply's warning unless it is in `warnings` already.
-async fn ask(
+async fn infer(
     client: &Client,
     model: &Served,
     inputs: Vec<Tensor>,
@@ -100,7 +100,7 @@ async fn ask(
     // The raw tensors start where the JSON ends.
     let mut json = serde_json::Deserializer::from_slice(&body).into_iter::<IgnoredAny>();
     let length = json.next().map(|_| json.byte_offset());
-    let reply = read_reply(&body, length).map_err(|why| Failure::Incomplete(why.0))?;
+    let reply = read_reply(&body, length).map_err(|reason| Failure::Incomplete(reason.0))?;
     if let Some(warning) = reply.warning()
         && warnings.len() < MAX_WARNINGS
         && warnings.insert(warning.to_owned())
@@ -179,7 +179,7 @@ impl Predict {
             .map_err(Failure::Incomplete)?;
         let version = versions
             .into_iter()
-            .find(|one| one.number == number)
+            .find(|version| version.number == number)
             .unwrap_or_default();
         job.rows = match (self.rows, version.is_batched, version.is_exact) {
             (Some(rows), ..) => rows as usize,
@@ -205,9 +205,9 @@ impl Predict {
                 "nan_rows": done.nan_rows, "features": done.features,
             }))?);
         }
-        let part = |count: u64, what: &str| {
+        let part = |count: u64, label: &str| {
             if count > 0 {
-                format!("; {count} {what}")
+                format!("; {count} {label}")
             } else {
                 String::new()
             }
@@ -241,7 +241,7 @@ async fn drive(
     job: Job,
     served: &Served,
 ) -> Result<holdfast_predict::Progress, Failure> {
-    let (calls, mut asked) = mpsc::channel::<(
+    let (calls, mut requests) = mpsc::channel::<(
         Vec<Tensor>,
         oneshot::Sender<Result<Vec<Tensor>, RequestError>>,
     )>(1);
@@ -260,13 +260,13 @@ async fn drive(
                 .map_err(|_| RequestError::Failed("no response from the server".to_owned()))?
         };
         job.run_isolating(&own, &mut predict, &mut |done| {
-            progress.tell(format_args!("{} rows", done.rows))
+            progress.report(format_args!("{} rows", done.rows))
         })
     });
     let (mut failure, mut warnings) = (None, BTreeSet::new());
-    let answer = async {
-        while let Some((inputs, reply)) = asked.recv().await {
-            match ask(client, served, inputs, &mut warnings).await {
+    let respond = async {
+        while let Some((inputs, reply)) = requests.recv().await {
+            match infer(client, served, inputs, &mut warnings).await {
                 Ok(outputs) => drop(reply.send(Ok(outputs))),
                 Err(Failure::Client(error))
                     if error.problem_kind() == Some(ProblemKind::BadRequest) =>
@@ -278,7 +278,7 @@ async fn drive(
         }
         std::future::pending::<std::convert::Infallible>().await
     };
-    let First::One(done) = first(work, answer).await;
+    let First::One(done) = first(work, respond).await;
     done.map_err(|error| match failure {
         Some(failure) => {
             eprintln!("{}", error.0);

@@ -13,9 +13,9 @@ pub use messages::{
 pub const DESCRIPTORS: &[u8] = include_bytes!("../proto/inference.binpb");
 
 use crate::{
-    Malformed, Output, Parameter, Reply, Request, Wanted, layout,
+    Malformed, Output, Parameter, Reply, Request, RequestedOutput, layout,
     message::{
-        CLASSIFICATION, LABELS, check_content_type, check_unused, excerpt, refuse_shared_memory,
+        CLASSIFICATION, LABELS, check_content_type, check_unused, excerpt, reject_shared_memory,
     },
 };
 use holdfast_tensor::{Data, DataType, Tensor};
@@ -68,14 +68,14 @@ pub fn read_request(message: ModelInferRequest) -> Result<(String, String, Reque
     for output in message.outputs {
         let classification = read_classification(output.parameters)
             .map_err(|error| error.within(format_args!("output `{}`", excerpt(&output.name))))?;
-        request.outputs.push(Wanted {
+        request.outputs.push(RequestedOutput {
             name: output.name,
             is_binary,
             classification,
         });
     }
     for (name, value) in message.parameters {
-        refuse_shared_memory(&name)?;
+        reject_shared_memory(&name)?;
         if !matches!(name.as_str(), "content_type" | "binary_data_output") {
             request
                 .parameters
@@ -179,14 +179,14 @@ fn narrow<A: Copy + Display, B: TryFrom<A>>(
     all: Vec<A>,
     datatype: DataType,
 ) -> Result<Vec<B>, Malformed> {
-    let one = |(index, value): (usize, A)| {
+    let convert = |(index, value): (usize, A)| {
         B::try_from(value).map_err(|_| {
             Malformed(format!(
                 "element {index}: expected an integer in the range of {datatype}, but found `{value}`"
             ))
         })
     };
-    all.into_iter().enumerate().map(one).collect()
+    all.into_iter().enumerate().map(convert).collect()
 }
 
 /// Encodes a reply. Raw and typed contents cannot be mixed, so all outputs are raw if any is binary or has no typed

@@ -22,7 +22,10 @@ pub(crate) fn datatype(name: &str) -> Result<DataType, Malformed> {
         other => other,
     };
     DataType::named(spelled).ok_or_else(|| {
-        let known: Vec<&str> = DataType::ALL.iter().map(|one| one.name()).collect();
+        let known: Vec<&str> = DataType::ALL
+            .iter()
+            .map(|datatype| datatype.name())
+            .collect();
         Malformed(format!(
             "unknown datatype `{}`; expected one of {}",
             excerpt(name),
@@ -54,14 +57,14 @@ pub(crate) fn shaped(shape: &[i64], data: Data) -> Result<Tensor, Malformed> {
         });
     }
     if let Some(at) = open {
-        let (given, others) = (data.len(), Tensor::count(&sizes));
-        let Some(others) = others.filter(|others| *others > 0 && given.is_multiple_of(*others))
+        let (actual, others) = (data.len(), Tensor::count(&sizes));
+        let Some(others) = others.filter(|others| *others > 0 && actual.is_multiple_of(*others))
         else {
             return Err(Malformed(format!(
-                "cannot infer the -1 in shape {shape:?} from the {given} elements given"
+                "cannot infer the -1 in shape {shape:?} from the {actual} elements given"
             )));
         };
-        sizes[at] = given / others;
+        sizes[at] = actual / others;
     }
     Tensor::new(sizes, data).map_err(|error| Malformed(error.0))
 }

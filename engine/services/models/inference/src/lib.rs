@@ -5,10 +5,14 @@
 //! declared shapes.
 
 mod classify;
+mod compat;
 pub mod grpc;
 mod layout;
 mod message;
 pub mod rest;
 
 pub use classify::classify;
-pub use message::{Malformed, Output, Parameter, Parameters, Reply, Request, WARNING, Wanted};
+pub use compat::*;
+pub use message::{
+    Malformed, Output, Parameter, Parameters, Reply, Request, RequestedOutput, WARNING,
+};

@@ -26,7 +26,7 @@ pub type Parameters = Vec<(String, Parameter)>;
 
 /// A requested output.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Wanted {
+pub struct RequestedOutput {
     /// The output name.
     pub name: String,
     /// Whether to return the output as raw bytes.
@@ -45,7 +45,7 @@ pub struct Request {
     /// The inputs.
     pub inputs: Vec<Named>,
     /// The outputs to return; empty for all.
-    pub outputs: Vec<Wanted>,
+    pub outputs: Vec<RequestedOutput>,
     /// Whether outputs are returned as raw bytes by default.
     pub is_binary: bool,
 }
@@ -97,8 +97,8 @@ pub struct Malformed(pub String);
 
 impl Malformed {
     /// Prefixes the error message with a location.
-    pub(crate) fn within(self, place: impl Display) -> Malformed {
-        Malformed(format!("{place}: {}", self.0))
+    pub(crate) fn within(self, location: impl Display) -> Malformed {
+        Malformed(format!("{location}: {}", self.0))
     }
 }
 
@@ -154,7 +154,7 @@ impl Parameter {
 }
 
 /// Rejects the parameters of Triton's shared memory extension.
-pub(crate) fn refuse_shared_memory(name: &str) -> Result<(), Malformed> {
+pub(crate) fn reject_shared_memory(name: &str) -> Result<(), Malformed> {
     match name {
         "shared_memory_region" | "shared_memory_byte_size" | "shared_memory_offset" => {
             Err(Malformed(format!(
@@ -166,9 +166,9 @@ pub(crate) fn refuse_shared_memory(name: &str) -> Result<(), Malformed> {
 }
 
 /// Returns the error for a field or parameter that would have no effect.
-pub(crate) fn unsupported(what: &str, name: &str) -> Malformed {
+pub(crate) fn unsupported(feature: &str, name: &str) -> Malformed {
     Malformed(format!(
-        "the {what} `{}` is not supported; remove it",
+        "the {feature} `{}` is not supported; remove it",
         excerpt(name)
     ))
 }
@@ -178,7 +178,7 @@ pub(crate) fn unsupported(what: &str, name: &str) -> Malformed {
 /// `content_type` and `headers` are hints for MLServer's codecs. The other accepted parameters describe the encoding,
 /// for which gRPC has its own fields.
 pub(crate) fn check_unused(name: &str) -> Result<(), Malformed> {
-    refuse_shared_memory(name)?;
+    reject_shared_memory(name)?;
     match name {
         "content_type" | "headers" | "binary_data" | "binary_data_size" | LABELS => Ok(()),
         _ => Err(unsupported("parameter", name)),
@@ -194,7 +194,7 @@ pub(crate) fn check_content_type(codec: &str) -> Result<(), Malformed> {
 }
 
 fn find<'a>(parameters: &'a Parameters, name: &str) -> Option<&'a Parameter> {
-    let found = parameters.iter().rfind(|(given, _)| given == name);
+    let found = parameters.iter().rfind(|(key, _)| key == name);
     found.map(|(_, value)| value)
 }
 

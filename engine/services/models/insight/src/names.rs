@@ -37,7 +37,7 @@ impl<'a> Names<'a> {
     /// Returns the index of the row element with this label.
     pub fn labelled(&self, label: &str) -> Option<usize> {
         let labels = &self.spec.labels;
-        let at = labels.iter().position(|one| one == label);
+        let at = labels.iter().position(|candidate| candidate == label);
         at.filter(|_| labels.len() == self.width)
     }
 }

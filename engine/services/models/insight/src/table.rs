@@ -3,7 +3,7 @@
 use std::fmt;
 
 /// The maximum number of lines in a table, excluding the header.
-const MOST_LINES: usize = 30;
+const MAX_LINES: usize = 30;
 
 /// The maximum displayed length of a user-supplied string, in characters.
 const LONGEST_TEXT: usize = 48;
@@ -15,7 +15,7 @@ pub(crate) fn write<const N: usize>(
     mut lines: impl Iterator<Item = [String; N]>,
 ) -> fmt::Result {
     let mut shown = vec![header.map(str::to_owned)];
-    let first = lines.by_ref().take(MOST_LINES);
+    let first = lines.by_ref().take(MAX_LINES);
     shown.extend(first.map(|line| line.map(|cell| shorten(&cell))));
     let widths: [usize; N] = std::array::from_fn(|at| {
         let lengths = shown.iter().map(|line| line[at].chars().count());

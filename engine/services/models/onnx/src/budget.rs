@@ -8,7 +8,7 @@ pub const MAX_ELEMENTS: usize = 1 << 28;
 /// The maximum number of dimensions of a tensor.
 pub const MAX_RANK: usize = 32;
 /// The maximum total size of a run's live tensors, in bytes.
-const MAX_HELD_BYTES: usize = 1 << 31;
+const MAX_LIVE_BYTES: usize = 1 << 31;
 /// The base step budget of every run. A step is about a nanosecond.
 const MIN_STEPS: usize = 1 << 24;
 /// The maximum step budget of a run.
@@ -33,10 +33,10 @@ impl Fault {
     }
 
     /// Prefixes the error message with a location.
-    pub fn at(self, place: &str) -> Fault {
+    pub fn at(self, location: &str) -> Fault {
         match self {
-            Fault::Shape(text) => Fault::Shape(format!("{place}: {text}")),
-            Fault::Value(text) => Fault::Value(format!("{place}: {text}")),
+            Fault::Shape(text) => Fault::Shape(format!("{location}: {text}")),
+            Fault::Value(text) => Fault::Value(format!("{location}: {text}")),
         }
     }
 }
@@ -46,21 +46,21 @@ impl Fault {
 #[inline]
 pub fn count(shape: &[usize]) -> Result<usize, Fault> {
     if shape.len() > MAX_RANK {
-        let why = format!("a tensor has more than {MAX_RANK} dimensions");
-        return Err(Fault::Value(why));
+        let reason = format!("a tensor has more than {MAX_RANK} dimensions");
+        return Err(Fault::Value(reason));
     }
-    let room = (shape.iter()).fold(1usize, |all, size| all.saturating_mul(*size.max(&1)));
-    if room > MAX_ELEMENTS {
-        let why = format!("the shape {shape:?} has more than {MAX_ELEMENTS} elements");
-        return Err(Fault::Value(why));
+    let elements = (shape.iter()).fold(1usize, |all, size| all.saturating_mul(*size.max(&1)));
+    if elements > MAX_ELEMENTS {
+        let reason = format!("the shape {shape:?} has more than {MAX_ELEMENTS} elements");
+        return Err(Fault::Value(reason));
     }
-    Ok(if shape.contains(&0) { 0 } else { room })
+    Ok(if shape.contains(&0) { 0 } else { elements })
 }
 
 /// The remaining time and memory budget of a run.
 pub struct Budget {
     steps: Cell<u64>,
-    held_bytes: Cell<usize>,
+    live_bytes: Cell<usize>,
     /// The first value that an encoder did not know.
     pub unknown_category: OnceCell<String>,
 }
@@ -71,7 +71,7 @@ impl Budget {
         let earned = (file_bytes.saturating_mul(STEPS_EARNED)).saturating_mul(input_elements);
         Budget {
             steps: Cell::new(MAX_STEPS.min(earned.saturating_add(MIN_STEPS) as u64)),
-            held_bytes: Cell::new(0),
+            live_bytes: Cell::new(0),
             unknown_category: OnceCell::new(),
         }
     }
@@ -99,18 +99,18 @@ impl Budget {
     /// Counts a retained tensor against the memory limit.
     pub fn hold(&self, tensor: &Tensor) -> Result<(), Fault> {
         let bytes = weight(tensor);
-        self.held_bytes.set(self.held_bytes.get() + bytes);
-        if self.held_bytes.get() > MAX_HELD_BYTES {
-            let why = format!("the run needs more than {MAX_HELD_BYTES} bytes of memory");
-            return Err(Fault::Value(why));
+        self.live_bytes.set(self.live_bytes.get() + bytes);
+        if self.live_bytes.get() > MAX_LIVE_BYTES {
+            let reason = format!("the run needs more than {MAX_LIVE_BYTES} bytes of memory");
+            return Err(Fault::Value(reason));
         }
         self.spend(1, bytes / 8)
     }
 
     /// Stops counting a tensor against the memory limit.
     pub fn release(&self, tensor: &Tensor) {
-        let left = self.held_bytes.get().saturating_sub(weight(tensor));
-        self.held_bytes.set(left);
+        let left = self.live_bytes.get().saturating_sub(weight(tensor));
+        self.live_bytes.set(left);
     }
 }
 

@@ -104,8 +104,8 @@ impl Dense {
     pub fn apply(&self, x: &Tensor, budget: &Budget) -> Result<Tensor, Fault> {
         let (shape, inputs) = (x.shape(), self.inputs);
         if shape.last() != Some(&inputs) {
-            let why = format!("shape {shape:?} does not match weights for {inputs} columns");
-            return Err(Fault::Shape(why));
+            let reason = format!("shape {shape:?} does not match weights for {inputs} columns");
+            return Err(Fault::Shape(reason));
         }
         let (mut shape, last) = (shape.to_vec(), shape.len() - 1);
         let rows = shape[..last].iter().product();
@@ -292,8 +292,8 @@ mod tests {
             (9, 0, 17, 1.0),
         ] {
             let mut draw = |count: usize, scale: f32| -> Vec<f32> {
-                let one = |_| rng.random_range(-1.0..1.0f32) * scale;
-                (0..count).map(one).collect()
+                let random_value = |_| rng.random_range(-1.0..1.0f32) * scale;
+                (0..count).map(random_value).collect()
             };
             let (x, w) = (draw(rows * inputs, scale), draw(inputs * outputs, scale));
             let bias = draw(outputs, scale * scale);

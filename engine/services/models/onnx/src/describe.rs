@@ -83,8 +83,8 @@ fn declared(value: Message) -> Result<Known, ModelError> {
     }
     if let Some(shape) = tensor.message(2)? {
         if shape.all(1).count() > MAX_DECLARED_RANK {
-            let why = format!("an input or output has more than {MAX_DECLARED_RANK} dimensions");
-            return Err(ModelError::Unsupported(why));
+            let reason = format!("an input or output has more than {MAX_DECLARED_RANK} dimensions");
+            return Err(ModelError::Unsupported(reason));
         }
         // Old converters write 0 for a dimension of any size.
         let size = |bytes| Ok(Message::new(bytes)?.int(1).filter(|n| *n > 0).unwrap_or(-1));
@@ -152,7 +152,7 @@ fn infer(
     })
 }
 
-fn refuse_twins(values: &[(&str, Message)]) -> Result<(), ModelError> {
+fn reject_duplicates(values: &[(&str, Message)]) -> Result<(), ModelError> {
     let mut seen = BTreeSet::new();
     match values.iter().find(|(name, _)| !seen.insert(name)) {
         Some((name, _)) => Err(ModelError::Malformed(format!("`{name}` is declared twice"))),
@@ -163,8 +163,8 @@ fn refuse_twins(values: &[(&str, Message)]) -> Result<(), ModelError> {
 /// Returns the inputs and outputs of a graph.
 pub(crate) fn signature(graph: &Graph) -> Result<Signature, ModelError> {
     const MAX_LABELS: usize = 1 << 22;
-    refuse_twins(&graph.inputs)?;
-    refuse_twins(&graph.outputs)?;
+    reject_duplicates(&graph.inputs)?;
+    reject_duplicates(&graph.outputs)?;
     if graph.outputs.is_empty() {
         return Err(ModelError::Malformed("the model has no outputs".into()));
     }
@@ -191,22 +191,26 @@ pub(crate) fn signature(graph: &Graph) -> Result<Signature, ModelError> {
     }
     let (has_rows, mut label_bytes) = (signature.inputs.iter().any(Spec::has_rows), 0);
     for &(name, value) in &graph.outputs {
-        let (mut said, found) = (declared(value)?, known.remove(name).unwrap_or_default());
+        let (mut stated, found) = (declared(value)?, known.remove(name).unwrap_or_default());
         // A converter given a one-row example may declare a fixed batch size of 1.
-        if let Some([rows @ 1, rest @ ..]) = said.shape.as_deref_mut()
+        if let Some([rows @ 1, rest @ ..]) = stated.shape.as_deref_mut()
             && has_rows
             && !rest.contains(&-1)
         {
             *rows = -1;
         }
-        label_bytes += found.labels.iter().map(|one| one.len() + 1).sum::<usize>();
+        label_bytes += found
+            .labels
+            .iter()
+            .map(|label| label.len() + 1)
+            .sum::<usize>();
         if label_bytes > MAX_LABELS {
-            let why = format!("the output labels exceed {MAX_LABELS} bytes");
-            return Err(ModelError::Unsupported(why));
+            let reason = format!("the output labels exceed {MAX_LABELS} bytes");
+            return Err(ModelError::Unsupported(reason));
         }
         let output = Known {
-            datatype: found.datatype.or(said.datatype),
-            shape: sharpen(found.shape, said.shape),
+            datatype: found.datatype.or(stated.datatype),
+            shape: sharpen(found.shape, stated.shape),
             labels: found.labels,
         };
         signature.outputs.push(output.spec(name)?);
@@ -215,13 +219,13 @@ pub(crate) fn signature(graph: &Graph) -> Result<Signature, ModelError> {
 }
 
 /// Returns the inferred shape, filling unknown dimensions after the first with the declared sizes.
-fn sharpen(found: Option<Vec<i64>>, said: Option<Vec<i64>>) -> Option<Vec<i64>> {
-    match (found, said) {
-        (Some(mut found), Some(said)) if found.len() == said.len() => {
-            let open = (found.iter_mut().zip(said).skip(1)).filter(|(size, _)| **size < 0);
-            open.for_each(|(size, said)| *size = said);
+fn sharpen(found: Option<Vec<i64>>, declared: Option<Vec<i64>>) -> Option<Vec<i64>> {
+    match (found, declared) {
+        (Some(mut found), Some(declared)) if found.len() == declared.len() => {
+            let open = (found.iter_mut().zip(declared).skip(1)).filter(|(size, _)| **size < 0);
+            open.for_each(|(size, declared)| *size = declared);
             Some(found)
         }
-        (found, said) => found.or(said),
+        (found, declared) => found.or(declared),
     }
 }

@@ -67,14 +67,14 @@ struct Loaded {
 impl Loaded {
     /// Returns zero-filled inputs, if the signature fixes every dimension except the row count.
     fn zeros(&self, rows: usize) -> Option<Vec<Tensor>> {
-        let mut room = MAX_TRIAL_ELEMENTS;
+        let mut remaining = MAX_TRIAL_ELEMENTS;
         let zeros = |spec: &Spec| {
             let sizes = spec.shape.as_ref()?.iter().enumerate();
             let size =
                 |(at, size): (_, &i64)| (usize::try_from(*size).ok()).or((at == 0).then_some(rows));
             let shape: Vec<usize> = sizes.map(size).collect::<Option<_>>()?;
             let count = budget::count(&shape).ok()?;
-            room = room.checked_sub(count)?;
+            remaining = remaining.checked_sub(count)?;
             Tensor::new(shape, Data::zeros(spec.datatype, count)).ok()
         };
         self.signature.inputs.iter().map(zeros).collect()
@@ -91,7 +91,7 @@ impl Loaded {
         let is_table = |spec: &Spec| spec.shape.as_ref().is_some_and(|shape| shape.len() > 1);
         match (run(2), run(3)) {
             (Some(Ok(two)), Some(Ok(three))) => {
-                let can_tell = self.signature.inputs.iter().all(is_table);
+                let is_conclusive = self.signature.inputs.iter().all(is_table);
                 for (spec, (two, three)) in self
                     .signature
                     .outputs
@@ -100,7 +100,7 @@ impl Loaded {
                 {
                     let fits = spec.fits(two.shape()) && spec.fits(three.shape());
                     let lacks_rows = spec.has_rows() && three.rows() == 1;
-                    if can_tell && (!fits || lacks_rows || spec.shape.is_none()) {
+                    if is_conclusive && (!fits || lacks_rows || spec.shape.is_none()) {
                         spec.shape = common_shape(two.shape(), three.shape());
                     }
                 }
@@ -108,9 +108,10 @@ impl Loaded {
             (Some(Err(Fault::Shape(_))), Some(Err(Fault::Shape(_))))
                 if self.signature.inputs.iter().all(is_table) =>
             {
-                if let Some(Err(Fault::Shape(why))) = run(1) {
-                    let why = format!("the model fails on inputs of the declared shapes: {why}");
-                    return Err(ModelError::Unsupported(why));
+                if let Some(Err(Fault::Shape(reason))) = run(1) {
+                    let reason =
+                        format!("the model fails on inputs of the declared shapes: {reason}");
+                    return Err(ModelError::Unsupported(reason));
                 }
             }
             _ => {}

@@ -49,7 +49,7 @@ pub struct Node<'a> {
     /// Empty for the default domain.
     pub domain: &'a str,
     name: &'a str,
-    place: usize,
+    index: usize,
     /// The values that it reads. An empty name denotes an omitted input.
     pub inputs: Vec<&'a str>,
     /// The values that it computes. An empty name denotes an omitted output.
@@ -83,8 +83,8 @@ const CODES: [(i64, DataType); 14] = {
 /// Returns the data type for an ONNX element type code.
 pub fn datatype(code: i64) -> Result<DataType, ModelError> {
     let found = CODES.iter().find(|(known, _)| *known == code);
-    let why = || format!("ONNX element type {code} is not supported");
-    Ok(found.ok_or_else(|| ModelError::Unsupported(why()))?.1)
+    let reason = || format!("ONNX element type {code} is not supported");
+    Ok(found.ok_or_else(|| ModelError::Unsupported(reason()))?.1)
 }
 
 /// Returns the ONNX code of a data type.
@@ -113,7 +113,7 @@ pub fn tensor(stored: Message) -> Result<Tensor, ModelError> {
     let shape = stored.ints(1)?.into_iter().map(|size| size as usize);
     let name = stored.text(8)?;
     Tensor::new(shape.collect(), data.ok_or_else(broken)?)
-        .map_err(|why| ModelError::Malformed(format!("tensor `{name}` is corrupt: {why}")))
+        .map_err(|reason| ModelError::Malformed(format!("tensor `{name}` is corrupt: {reason}")))
 }
 
 /// Reads graphs, and counts their entries to enforce the limit.
@@ -125,8 +125,8 @@ impl Reader {
     fn count(&mut self) -> Result<(), ModelError> {
         self.entries += 1;
         if self.entries > MAX_ENTRIES {
-            let why = format!("the model has more than {MAX_ENTRIES} nodes, names and tensors");
-            return Err(ModelError::Unsupported(why));
+            let reason = format!("the model has more than {MAX_ENTRIES} nodes, names and tensors");
+            return Err(ModelError::Unsupported(reason));
         }
         Ok(())
     }
@@ -154,17 +154,17 @@ impl Reader {
 
     fn graph<'a>(&mut self, graph: Message<'a>, depth: usize) -> Result<Graph<'a>, ModelError> {
         if depth > MAX_NESTING {
-            let why = format!("the model nests graphs more than {MAX_NESTING} levels deep");
-            return Err(ModelError::Unsupported(why));
+            let reason = format!("the model nests graphs more than {MAX_NESTING} levels deep");
+            return Err(ModelError::Unsupported(reason));
         }
         let mut initializers = BTreeMap::new();
         for (name, stored) in self.named(graph, 5, 8)? {
-            refuse_external(stored)?;
+            reject_external(stored)?;
             initializers.insert(name, stored);
         }
         let mut nodes = Vec::new();
-        for (place, bytes) in graph.all(1).enumerate() {
-            nodes.push(self.node(Message::new(bytes)?, place, depth)?);
+        for (index, bytes) in graph.all(1).enumerate() {
+            nodes.push(self.node(Message::new(bytes)?, index, depth)?);
         }
         let mut inputs = self.named(graph, 11, 1)?;
         inputs.retain(|(name, _)| !initializers.contains_key(name));
@@ -181,13 +181,13 @@ impl Reader {
     fn node<'a>(
         &mut self,
         node: Message<'a>,
-        place: usize,
+        index: usize,
         depth: usize,
     ) -> Result<Node<'a>, ModelError> {
         self.count()?;
         let (mut attributes, mut subgraphs) = (BTreeMap::new(), Vec::new());
         for (name, attribute) in self.named(node, 5, 1)? {
-            refuse_external(attribute.message(5)?.unwrap_or_default())?;
+            reject_external(attribute.message(5)?.unwrap_or_default())?;
             for bytes in attribute.all(6).chain(attribute.all(11)) {
                 self.count()?;
                 subgraphs.push(self.graph(Message::new(bytes)?, depth + 1)?);
@@ -200,7 +200,7 @@ impl Reader {
             operator: node.text(4)?,
             domain: if domain == "ai.onnx" { "" } else { domain },
             name: node.text(3)?,
-            place,
+            index,
             inputs: self.names(node, 1)?,
             outputs: self.names(node, 2)?,
             attributes,
@@ -209,7 +209,7 @@ impl Reader {
     }
 }
 
-fn refuse_external(stored: Message) -> Result<(), ModelError> {
+fn reject_external(stored: Message) -> Result<(), ModelError> {
     if stored.int(14) != Some(1) {
         return Ok(());
     }
@@ -280,7 +280,7 @@ impl<'a> Node<'a> {
     /// Returns the node's name in backticks, or its zero-based index in the graph if it has no name.
     pub fn title(&self) -> String {
         match self.name {
-            "" => self.place.to_string(),
+            "" => self.index.to_string(),
             name => format!("`{}`", &name[..name.floor_char_boundary(MAX_SHOWN_NAME)]),
         }
     }

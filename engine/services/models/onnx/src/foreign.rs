@@ -51,8 +51,8 @@ pub fn explain(file: &[u8]) -> ModelError {
         _ if file.starts_with(b"version https://git-lfs") => format!(
             "the file seems to be a Git LFS pointer; fetch the model with `git lfs pull` ({NEEDED} unless it already is)"
         ),
-        Some((what, tool)) => {
-            format!("the file seems to be {what}; {NEEDED} first, for example with {tool}")
+        Some((format, tool)) => {
+            format!("the file seems to be {format}; {NEEDED} first, for example with {tool}")
         }
         None if file.starts_with(&[8]) => format!(
             "the file seems to be a truncated or corrupt ONNX model; {NEEDED} and uploaded in full"

@@ -61,13 +61,15 @@ impl Types {
 }
 
 /// Returns the error for an inconsistent node.
-pub fn malformed<T>(why: impl Into<String>) -> Result<T, ModelError> {
-    Err(ModelError::Malformed(why.into()))
+pub fn malformed<T>(reason: impl Into<String>) -> Result<T, ModelError> {
+    Err(ModelError::Malformed(reason.into()))
 }
 
 /// Returns the error for an operator form that this runtime does not support, but another may.
-pub fn unsupported<T>(what: &str) -> Result<T, ModelError> {
-    Err(ModelError::Unsupported(format!("{what} is not supported")))
+pub fn unsupported<T>(feature: &str) -> Result<T, ModelError> {
+    Err(ModelError::Unsupported(format!(
+        "{feature} is not supported"
+    )))
 }
 
 /// A node, with load-time information about its inputs.
@@ -97,10 +99,10 @@ impl Site<'_> {
         self.optional(at, types)?.map_or_else(missing, Ok)
     }
 
-    /// Returns the common type of all inputs. Requires at least `least` inputs.
-    pub fn alike(&self, least: usize, types: Types) -> Result<DataType, ModelError> {
+    /// Returns the common type of all inputs. Requires at least `min` inputs.
+    pub fn alike(&self, min: usize, types: Types) -> Result<DataType, ModelError> {
         let first = self.input(0, types)?;
-        for at in 1..self.inputs.len().max(least) {
+        for at in 1..self.inputs.len().max(min) {
             self.input(at, Types::Only(first))?;
         }
         Ok(first)
@@ -109,7 +111,7 @@ impl Site<'_> {
     /// Returns an input if it is a constant.
     pub fn constant(&self, at: usize) -> Option<&Tensor> {
         match self.inputs.get(at).copied()??.source {
-            Source::Constant(place) => self.constants.get(place),
+            Source::Constant(index) => self.constants.get(index),
             _ => None,
         }
     }
@@ -231,7 +233,7 @@ impl Kernel {
     }
 
     /// Creates a kernel with one output.
-    pub fn one(
+    pub fn single(
         datatype: DataType,
         run: impl Fn(&Call) -> Result<Tensor, Fault> + Send + Sync + 'static,
     ) -> Kernel {
@@ -239,7 +241,7 @@ impl Kernel {
     }
 
     /// Creates a kernel with several outputs.
-    pub fn many(
+    pub fn multi(
         types: Vec<DataType>,
         run: impl Fn(&Call) -> Result<Vec<Tensor>, Fault> + Send + Sync + 'static,
     ) -> Kernel {

@@ -9,27 +9,29 @@ use std::borrow::Cow;
 
 /// Resolves an axis. Negative values count from the end.
 pub fn axis(axis: i64, rank: usize) -> Result<usize, Fault> {
-    let refuse = |_| Fault::Shape(format!("axis {axis} is out of range for rank {rank}"));
-    index(axis, rank).map_err(refuse)
+    let error = |_| Fault::Shape(format!("axis {axis} is out of range for rank {rank}"));
+    index(axis, rank).map_err(error)
 }
 
 /// Resolves an element index. Negative values count from the end.
 #[inline]
 pub fn index(index: i64, size: usize) -> Result<usize, Fault> {
-    let place = if index < 0 {
+    let position = if index < 0 {
         index + size as i64
     } else {
         index
     };
-    (usize::try_from(place).ok().filter(|place| *place < size))
-        .ok_or_else(|| Fault::Value(format!("the index {index} is out of range for size {size}")))
+    (usize::try_from(position)
+        .ok()
+        .filter(|position| *position < size))
+    .ok_or_else(|| Fault::Value(format!("the index {index} is out of range for size {size}")))
 }
 
 /// Returns for each axis whether it is among `axes`.
 pub fn marked(axes: &[i64], rank: usize) -> Result<Vec<bool>, Fault> {
     let mut marks = vec![false; rank];
-    for one in axes {
-        marks[axis(*one, rank)?] = true;
+    for index in axes {
+        marks[axis(*index, rank)?] = true;
     }
     Ok(marks)
 }
@@ -47,7 +49,7 @@ pub fn strides(shape: &[usize]) -> Vec<isize> {
 }
 
 /// Returns the offset of each element of a view with the given shape, strides and first offset.
-pub fn places(shape: &[usize], strides: &[isize], first: usize) -> Vec<u32> {
+pub fn offsets(shape: &[usize], strides: &[isize], first: usize) -> Vec<u32> {
     if shape.contains(&0) {
         return Vec::new();
     }
@@ -58,8 +60,8 @@ pub fn places(shape: &[usize], strides: &[isize], first: usize) -> Vec<u32> {
         for step in 1..size {
             all.extend_from_within(..inner);
             let shift = (stride * step as isize) as i32;
-            for place in &mut all[step * inner..] {
-                *place = place.wrapping_add_signed(shift);
+            for offset in &mut all[step * inner..] {
+                *offset = offset.wrapping_add_signed(shift);
             }
         }
     }
@@ -67,28 +69,28 @@ pub fn places(shape: &[usize], strides: &[isize], first: usize) -> Vec<u32> {
 }
 
 /// Copies the elements at the given offsets, which must be in bounds.
-pub fn pick(data: &Data, places: &[u32], budget: &Budget) -> Result<Data, Fault> {
-    fn copy<T: Clone>(all: &[T], places: &[u32]) -> Vec<T> {
-        places.iter().map(|at| all[*at as usize].clone()).collect()
+pub fn pick(data: &Data, offsets: &[u32], budget: &Budget) -> Result<Data, Fault> {
+    fn copy<T: Clone>(all: &[T], offsets: &[u32]) -> Vec<T> {
+        offsets.iter().map(|at| all[*at as usize].clone()).collect()
     }
     if let Data::Bytes(all) = data {
-        let lengths = places.iter().map(|at| all[*at as usize].len());
-        let bytes = lengths.fold(places.len() * TEXT_OVERHEAD, usize::saturating_add);
+        let lengths = offsets.iter().map(|at| all[*at as usize].len());
+        let bytes = lengths.fold(offsets.len() * TEXT_OVERHEAD, usize::saturating_add);
         pay_for_texts(bytes, budget)?;
     }
-    macro_rules! each {
+    macro_rules! dispatch {
         ($($variant:ident)+) => {
-            match data { $(Data::$variant(all) => Data::$variant(copy(all, places)),)+ }
+            match data { $(Data::$variant(all) => Data::$variant(copy(all, offsets)),)+ }
         };
     }
-    Ok(each!(Bool U8 U16 U32 U64 I8 I16 I32 I64 F16 BF16 F32 F64 Bytes))
+    Ok(dispatch!(Bool U8 U16 U32 U64 I8 I16 I32 I64 F16 BF16 F32 F64 Bytes))
 }
 
 /// Charges for a string tensor before it is allocated.
 pub fn pay_for_texts(bytes: usize, budget: &Budget) -> Result<(), Fault> {
     if bytes > MAX_ELEMENTS {
-        let why = format!("the strings of a tensor exceed {MAX_ELEMENTS} bytes");
-        return Err(Fault::Value(why));
+        let reason = format!("the strings of a tensor exceed {MAX_ELEMENTS} bytes");
+        return Err(Fault::Value(reason));
     }
     budget.spend(bytes, 1)
 }
@@ -101,8 +103,8 @@ pub fn broadcast(a: &[usize], b: &[usize]) -> Result<Vec<usize>, Fault> {
         if *size == 1 {
             *size = other;
         } else if other != 1 && other != *size {
-            let why = format!("shapes {a:?} and {b:?} cannot be broadcast together");
-            return Err(Fault::Shape(why));
+            let reason = format!("shapes {a:?} and {b:?} cannot be broadcast together");
+            return Err(Fault::Shape(reason));
         }
     }
     Ok(shape)
@@ -111,14 +113,14 @@ pub fn broadcast(a: &[usize], b: &[usize]) -> Result<Vec<usize>, Fault> {
 /// Returns the source offset in `from` for each element of the broadcast shape `to`.
 pub fn spread(from: &[usize], to: &[usize], budget: &Budget) -> Result<Vec<u32>, Fault> {
     if broadcast(from, to)? != to {
-        let why = format!("shape {from:?} cannot be broadcast to {to:?}");
-        return Err(Fault::Shape(why));
+        let reason = format!("shape {from:?} cannot be broadcast to {to:?}");
+        return Err(Fault::Shape(reason));
     }
     budget.reserve(to)?;
     let mut steps = vec![0; to.len() - from.len()];
     let own = strides(from).into_iter().zip(from);
     steps.extend(own.map(|(stride, size)| if *size == 1 { 0 } else { stride }));
-    Ok(places(to, &steps, 0))
+    Ok(offsets(to, &steps, 0))
 }
 
 /// Returns a tensor's elements, broadcast to a shape.
@@ -142,7 +144,7 @@ pub fn transpose<'a>(
     let shape: Vec<usize> = order.iter().map(|axis| x.shape()[*axis]).collect();
     let steps: Vec<isize> = order.iter().map(|axis| old[*axis]).collect();
     budget.reserve(&shape)?;
-    let data = pick(x.data(), &places(&shape, &steps, 0), budget)?;
+    let data = pick(x.data(), &offsets(&shape, &steps, 0), budget)?;
     tensor(shape, data).map(Cow::Owned)
 }
 
@@ -170,9 +172,9 @@ pub fn concat(parts: &[&Tensor], along: i64, budget: &Budget) -> Result<Tensor, 
     for other in parts.iter().map(|part| part.shape()) {
         let fits = |at| at == along || first[at] == other[at];
         if other.len() != first.len() || !(0..first.len()).all(fits) {
-            let why =
+            let reason =
                 format!("shapes {first:?} and {other:?} differ in an axis other than {along}");
-            return Err(Fault::Shape(why));
+            return Err(Fault::Shape(reason));
         }
         shape[along] += other[along];
     }

@@ -15,7 +15,7 @@ const STEP_COST: usize = 60;
 
 struct Step {
     /// A description of the node, for error messages.
-    place: String,
+    location: String,
     work: Work,
     inputs: Vec<Option<Value>>,
     /// The computed values that no later step reads.
@@ -37,7 +37,7 @@ impl Step {
         };
         let (inputs, first) = (&self.inputs[..], computed.len());
         budget.spend(1, STEP_COST + inputs.len())?;
-        for input in inputs.iter().filter_map(|one| store.get((*one)?.source)) {
+        for input in inputs.iter().filter_map(|slot| store.get((*slot)?.source)) {
             budget.spend(1, budget::weight(input) / 4)?;
         }
         let call = Call {
@@ -124,10 +124,14 @@ impl Plan {
             planner.values.insert(name, value);
         }
         for node in &graph.nodes {
-            let place = format!("node {} ({})", node.title(), node.operator);
-            planner.add(node, &place).map_err(|error| match error {
-                ModelError::Malformed(why) => ModelError::Malformed(format!("{place}: {why}")),
-                ModelError::Unsupported(why) => ModelError::Unsupported(format!("{place}: {why}")),
+            let location = format!("node {} ({})", node.title(), node.operator);
+            planner.add(node, &location).map_err(|error| match error {
+                ModelError::Malformed(reason) => {
+                    ModelError::Malformed(format!("{location}: {reason}"))
+                }
+                ModelError::Unsupported(reason) => {
+                    ModelError::Unsupported(format!("{location}: {reason}"))
+                }
                 other => other,
             })?;
         }
@@ -166,7 +170,10 @@ impl Plan {
 
     /// Returns the output types.
     pub fn types(&self) -> Vec<DataType> {
-        self.outputs.iter().map(|one| one.0.datatype).collect()
+        self.outputs
+            .iter()
+            .map(|output| output.0.datatype)
+            .collect()
     }
 
     /// Computes the outputs from inputs of the planned types.
@@ -174,7 +181,7 @@ impl Plan {
         let (mut computed, constants) = (Vec::with_capacity(self.computed), &self.constants[..]);
         for step in &self.steps {
             let done = step.run((inputs, constants), &mut computed, budget);
-            done.map_err(|fault| fault.at(&step.place))?;
+            done.map_err(|fault| fault.at(&step.location))?;
         }
         let mut outputs = Vec::with_capacity(self.outputs.len());
         for &(value, is_shared) in &self.outputs {
@@ -226,7 +233,7 @@ impl<'a> Planner<'a> {
         Ok(Value { source, datatype })
     }
 
-    fn add(&mut self, node: &'a Node, place: &str) -> Result<(), ModelError> {
+    fn add(&mut self, node: &'a Node, location: &str) -> Result<(), ModelError> {
         let find = |name: &&str| (!name.is_empty()).then(|| self.value(name)).transpose();
         let inputs: Vec<_> = node.inputs.iter().map(find).collect::<Result<_, _>>()?;
         let kernel = builder(node)?(&Site {
@@ -243,7 +250,7 @@ impl<'a> Planner<'a> {
         let outputs = match (&kernel.work, self.fuse(node, &inputs)) {
             (_, Some(value)) => vec![value],
             (Work::Same, _) => inputs.iter().flatten().take(1).copied().collect(),
-            _ => self.push(node, kernel, inputs, place)?,
+            _ => self.push(node, kernel, inputs, location)?,
         };
         for (name, value) in node.outputs.iter().zip(outputs) {
             if !name.is_empty() && self.values.insert(name, value).is_some() {
@@ -285,7 +292,7 @@ impl<'a> Planner<'a> {
         node: &'a Node,
         kernel: Kernel,
         mut inputs: Vec<Option<Value>>,
-        place: &str,
+        location: &str,
     ) -> Result<Vec<Value>, ModelError> {
         let is_dense = matches!(kernel.work, Work::Dense(_));
         if is_dense {
@@ -298,7 +305,7 @@ impl<'a> Planner<'a> {
         let is_constant = inputs.iter().flatten().all(|value| size(value).is_some());
         let guess = inputs.iter().flatten().filter_map(size).sum();
         let step = Step {
-            place: place.to_owned(),
+            location: location.to_owned(),
             work: kernel.work,
             inputs,
             last_reads: Vec::new(),

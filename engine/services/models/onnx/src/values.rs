@@ -12,14 +12,14 @@ use std::borrow::Cow;
 /// Creates a tensor.
 #[inline]
 pub fn tensor(shape: Vec<usize>, data: Data) -> Result<Tensor, Fault> {
-    Tensor::new(shape, data).map_err(|why| Fault::Shape(why.0))
+    Tensor::new(shape, data).map_err(|reason| Fault::Shape(reason.0))
 }
 
 /// Returns the elements as `f64`. Strings become NaN.
 pub fn floats(data: &Data) -> Cow<'_, [f64]> {
     match data {
         Data::F64(all) => Cow::Borrowed(all),
-        Data::F32(all) => all.iter().map(|one| f64::from(*one)).collect(),
+        Data::F32(all) => all.iter().map(|value| f64::from(*value)).collect(),
         _ => (0..data.len())
             .map(|at| data.number(at).unwrap_or(f64::NAN))
             .collect(),
@@ -30,7 +30,7 @@ pub fn floats(data: &Data) -> Cow<'_, [f64]> {
 pub fn singles(data: &Data) -> Cow<'_, [f32]> {
     match data {
         Data::F32(all) => Cow::Borrowed(all),
-        _ => floats(data).iter().map(|one| *one as f32).collect(),
+        _ => floats(data).iter().map(|value| *value as f32).collect(),
     }
 }
 
@@ -38,8 +38,8 @@ pub fn singles(data: &Data) -> Cow<'_, [f32]> {
 pub fn ints(data: &Data) -> Cow<'_, [i64]> {
     match data {
         Data::I64(all) => Cow::Borrowed(all),
-        Data::U64(all) => all.iter().map(|one| *one as i64).collect(),
-        _ => floats(data).iter().map(|one| *one as i64).collect(),
+        Data::U64(all) => all.iter().map(|value| *value as i64).collect(),
+        _ => floats(data).iter().map(|value| *value as i64).collect(),
     }
 }
 
@@ -56,23 +56,23 @@ pub fn order(value: f64) -> i64 {
 /// Returns order-preserving integer keys for the elements.
 pub fn orders(data: &Data) -> Cow<'_, [i64]> {
     match data {
-        Data::F32(all) => all.iter().map(|one| order(f64::from(*one))).collect(),
-        _ if data.datatype().is_float() => floats(data).iter().map(|one| order(*one)).collect(),
+        Data::F32(all) => all.iter().map(|value| order(f64::from(*value))).collect(),
+        _ if data.datatype().is_float() => floats(data).iter().map(|value| order(*value)).collect(),
         _ => ints(data),
     }
 }
 
 /// Converts `f64` values to the given type.
 pub fn from_floats(datatype: DataType, all: Vec<f64>) -> Data {
-    let narrow = all.iter().map(|one| *one as f32);
+    let narrow = all.iter().map(|value| *value as f32);
     match datatype {
         DataType::F64 => Data::F64(all),
         DataType::F32 => Data::F32(narrow.collect()),
         DataType::F16 => Data::F16(narrow.map(f16_from_f32).collect()),
         DataType::BF16 => Data::BF16(narrow.map(bf16_from_f32).collect()),
-        DataType::Bool => Data::Bool(all.iter().map(|one| *one != 0.0).collect()),
-        DataType::U64 => Data::U64(all.iter().map(|one| *one as u64).collect()),
-        _ => from_ints(datatype, all.iter().map(|one| *one as i64).collect()),
+        DataType::Bool => Data::Bool(all.iter().map(|value| *value != 0.0).collect()),
+        DataType::U64 => Data::U64(all.iter().map(|value| *value as u64).collect()),
+        _ => from_ints(datatype, all.iter().map(|value| *value as i64).collect()),
     }
 }
 
@@ -80,12 +80,12 @@ pub fn from_floats(datatype: DataType, all: Vec<f64>) -> Data {
 pub fn from_ints(datatype: DataType, all: Vec<i64>) -> Data {
     macro_rules! cast {
         ($variant:ident $element:ty) => {
-            Data::$variant(all.iter().map(|one| *one as $element).collect())
+            Data::$variant(all.iter().map(|value| *value as $element).collect())
         };
     }
     match datatype {
         DataType::I64 => Data::I64(all),
-        DataType::Bool => Data::Bool(all.iter().map(|one| *one != 0).collect()),
+        DataType::Bool => Data::Bool(all.iter().map(|value| *value != 0).collect()),
         DataType::U8 => cast!(U8 u8),
         DataType::U16 => cast!(U16 u16),
         DataType::U32 => cast!(U32 u32),
@@ -94,16 +94,16 @@ pub fn from_ints(datatype: DataType, all: Vec<i64>) -> Data {
         DataType::I16 => cast!(I16 i16),
         DataType::I32 => cast!(I32 i32),
         DataType::F32 => cast!(F32 f32),
-        DataType::Bytes => Data::Bytes(all.iter().map(|one| one.to_string().into()).collect()),
-        _ => from_floats(datatype, all.iter().map(|one| *one as f64).collect()),
+        DataType::Bytes => Data::Bytes(all.iter().map(|value| value.to_string().into()).collect()),
+        _ => from_floats(datatype, all.iter().map(|value| *value as f64).collect()),
     }
 }
 
 fn parse<T: std::str::FromStr>(texts: &[Vec<u8>]) -> Result<Vec<T>, Fault> {
     let parse = |text: &Vec<u8>| {
         let text = String::from_utf8_lossy(text);
-        let refuse = |_| Fault::Value(format!("the string `{text:.40}` is not a number"));
-        text.trim().parse().map_err(refuse)
+        let error = |_| Fault::Value(format!("the string `{text:.40}` is not a number"));
+        text.trim().parse().map_err(error)
     };
     texts.iter().map(parse).collect()
 }
@@ -123,16 +123,16 @@ pub fn cast(data: &Data, to: DataType) -> Result<Data, Fault> {
 /// Canonicalizes every NaN, because processors differ in the sign and payload that they produce.
 pub fn canonical(tensor: Tensor) -> Result<Tensor, Fault> {
     fn replace<T: Copy>(all: &mut [T], nan: T, is_nan: impl Fn(T) -> bool) {
-        for one in all {
-            *one = if is_nan(*one) { nan } else { *one };
+        for value in all {
+            *value = if is_nan(*value) { nan } else { *value };
         }
     }
     let (shape, mut data) = tensor.into_parts();
     match &mut data {
         Data::F32(all) => replace(all, f32::from_bits(0x7fc0 << 16), f32::is_nan),
         Data::F64(all) => replace(all, f64::from_bits(0x7ff8 << 48), f64::is_nan),
-        Data::F16(all) => replace(all, 0x7e00, |one| f16_to_f32(one).is_nan()),
-        Data::BF16(all) => replace(all, 0x7fc0, |one| bf16_to_f32(one).is_nan()),
+        Data::F16(all) => replace(all, 0x7e00, |value| f16_to_f32(value).is_nan()),
+        Data::BF16(all) => replace(all, 0x7fc0, |value| bf16_to_f32(value).is_nan()),
         _ => {}
     }
     self::tensor(shape, data)

@@ -64,10 +64,10 @@ impl<'a> Message<'a> {
 
     /// Appends all fields but those with these numbers.
     pub fn copy_except(self, numbers: &[u64], out: &mut Vec<u8>) {
-        let kept = self
+        let retained = self
             .encoded_fields()
             .filter(|field| !numbers.contains(&field.0));
-        kept.for_each(|(_, _, encoded)| out.extend(encoded));
+        retained.for_each(|(_, _, encoded)| out.extend(encoded));
     }
 
     /// Returns a copy in which each message in the field `number` is replaced.

@@ -35,7 +35,7 @@ impl Attribute<'_> {
         put_bytes(&mut out, 1, self.name());
         match self {
             Self::Int(_, value) => put_int(&mut out, 3, *value),
-            Self::Ints(_, all) => all.iter().for_each(|one| put_int(&mut out, 8, *one)),
+            Self::Ints(_, all) => all.iter().for_each(|value| put_int(&mut out, 8, *value)),
             Self::Text(_, text) => put_bytes(&mut out, 4, text),
             Self::Tensor(_, tensor) => put_bytes(&mut out, 5, encode_tensor(tensor)),
         }
@@ -163,7 +163,7 @@ impl Writer {
         outputs
             .iter()
             .for_each(|name| put_bytes(&mut node, 2, name));
-        (attributes.iter()).for_each(|one| put_bytes(&mut node, 5, one.encode()));
+        (attributes.iter()).for_each(|attribute| put_bytes(&mut node, 5, attribute.encode()));
         put_bytes(&mut self.fields, 1, node);
     }
 
@@ -270,7 +270,7 @@ struct Inliner<'a> {
     read: ReadFile<'a>,
     files: BTreeMap<String, Vec<u8>>,
     /// The number of bytes that may still be inlined.
-    room: usize,
+    remaining: usize,
 }
 
 impl Inliner<'_> {
@@ -296,13 +296,13 @@ impl Inliner<'_> {
             entries.insert(entry.text(1)?, entry.text(2)?);
         }
         let (name, location) = (tensor.text(8)?, *entries.get("location").unwrap_or(&""));
-        let error = |why: &str| {
+        let error = |reason: &str| {
             ModelError::Unsupported(format!(
-                "the external data of `{name:.200}` in `{location:.200}`: {why}"
+                "the external data of `{name:.200}` in `{location:.200}`: {reason}"
             ))
         };
         if !self.files.contains_key(location) {
-            let content = (self.read)(location).map_err(|why| error(&why))?;
+            let content = (self.read)(location).map_err(|reason| error(&reason))?;
             self.files.insert(location.to_owned(), content);
         }
         let number = |key| {
@@ -316,8 +316,8 @@ impl Inliner<'_> {
         let rest = self.files[location].get(offset..);
         let data = rest.and_then(|rest| rest.get(..length.unwrap_or(rest.len())));
         let data = data.ok_or_else(|| error("the file is too short"))?;
-        self.room =
-            (self.room.checked_sub(data.len())).ok_or_else(|| error("the model is too large"))?;
+        self.remaining = (self.remaining.checked_sub(data.len()))
+            .ok_or_else(|| error("the model is too large"))?;
         let mut out = Vec::new();
         tensor.copy_except(&[9, 13, 14], &mut out);
         put_bytes(&mut out, 9, data);
@@ -337,8 +337,12 @@ pub fn inline_external_data(
     if !matches!(File::read(file), Err(ModelError::Unsupported(_))) {
         return Ok(None);
     }
-    let (files, room) = (BTreeMap::new(), limit);
-    let mut inliner = Inliner { read, files, room };
+    let (files, remaining) = (BTreeMap::new(), limit);
+    let mut inliner = Inliner {
+        read,
+        files,
+        remaining,
+    };
     let inlined = Message::new(file)?.map(7, &mut |graph| inliner.graph(graph, 0))?;
     Ok((!inliner.files.is_empty()).then_some(inlined))
 }

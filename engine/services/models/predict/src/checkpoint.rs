@@ -57,7 +57,7 @@ impl Identity {
 
 /// The result for a range of consecutive rows.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Answer {
+pub(crate) struct BatchResult {
     pub rows: usize,
     /// The bad rows, each as its index in the range and the reason.
     pub bad: Vec<(usize, String)>,
@@ -68,7 +68,7 @@ pub(crate) struct Answer {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Entry {
     Job(Identity),
-    Answer(Answer),
+    Answer(BatchResult),
     /// The output is complete, and may already have been renamed to its final path.
     Written,
 }
@@ -83,7 +83,7 @@ pub(crate) struct Entries {
 
 /// Returns the path of the checkpoint for an output.
 pub(crate) fn path_of(output: &Path) -> PathBuf {
-    files::beside(output, "checkpoint")
+    files::sibling_path(output, "checkpoint")
 }
 
 impl Entries {
@@ -93,9 +93,9 @@ impl Entries {
         Ok(Entries { path, file, end: 0 })
     }
 
-    fn bytes(&mut self, most: u64) -> Result<Vec<u8>> {
+    fn bytes(&mut self, limit: u64) -> Result<Vec<u8>> {
         let mut bytes = Vec::new();
-        let mut part = self.file.by_ref().take(most);
+        let mut part = self.file.by_ref().take(limit);
         part.read_to_end(&mut bytes).at(&self.path)?;
         Ok(bytes)
     }
@@ -153,7 +153,7 @@ impl Checkpoint {
         self.file.set_len(end).at(&self.path)?;
         self.end = end;
         self.sync()?;
-        files::sync_folder(&self.path)
+        files::sync_directory(&self.path)
     }
 
     pub fn append(&mut self, entry: &Entry) -> Result<()> {

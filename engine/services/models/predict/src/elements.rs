@@ -54,21 +54,21 @@ fn push_text(data: &mut Data, text: &str, mark: Mark) -> Result<(), String> {
         return push_missing(data);
     }
     let words = ["false", "true"];
-    if let Some(truth) = words
+    if let Some(boolean) = words
         .iter()
         .position(|word| word.eq_ignore_ascii_case(text))
     {
-        return push_integer(data, truth as i128);
+        return push_integer(data, boolean as i128);
     }
     let plain: Option<Cow<'_, str>> = match (mark, number(text, b'.'), number(text, b',')) {
         (Mark::Point, plain, _) | (Mark::Comma, _, plain) => plain,
-        (_, Some(one), Some(other)) if one != other => {
+        (_, Some(left), Some(other)) if left != other => {
             return Err(format!(
-                "\"{text}\" may mean {one} or {other}, and no other number in the file resolves the ambiguity; save \
+                "\"{text}\" may mean {left} or {other}, and no other number in the file resolves the ambiguity; save \
                  the file with comma-separated cells, a decimal point and no thousands separators"
             ));
         }
-        (_, one, other) => one.or(other),
+        (_, left, other) => left.or(other),
     };
     let pushed = plain.and_then(|plain| push_plain(data, &plain));
     pushed.unwrap_or_else(|| Err(format!("\"{}\" is not a number", excerpt(text))))
@@ -94,7 +94,7 @@ fn push_plain(data: &mut Data, text: &str) -> Option<Result<(), String>> {
 
 fn push_float(data: &mut Data, value: f64) -> Result<(), String> {
     let (datatype, single) = (data.datatype(), value as f32);
-    let check = |kept: f32| match kept.is_infinite() && value.is_finite() {
+    let check = |narrowed: f32| match narrowed.is_infinite() && value.is_finite() {
         true => Err(format!("{value:e} is out of range for {datatype}")),
         false => Ok(()),
     };

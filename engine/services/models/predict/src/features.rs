@@ -63,8 +63,8 @@ impl Survey {
             .filter(|column| column.name == name)
             .collect();
         if found.is_empty() {
-            let wanted = loose(name);
-            found.extend((self.columns.iter()).filter(|column| loose(&column.name) == wanted));
+            let normalized = loose(name);
+            found.extend((self.columns.iter()).filter(|column| loose(&column.name) == normalized));
         }
         match found[..] {
             [_, _, ..] => Err(format!(
@@ -120,7 +120,7 @@ impl Survey {
         for spec in specs {
             let feed = self
                 .find(&spec.name)?
-                .and_then(|column| alone(spec, column));
+                .and_then(|column| single_column_feed(spec, column));
             open.extend(feed.is_none().then_some(spec));
             feeds.push(feed);
         }
@@ -132,7 +132,7 @@ impl Survey {
                 format!(
                     "--columns lists {}, but {}; {}",
                     chosen.len(),
-                    wanted(&all),
+                    describe_inputs(&all),
                     self.found()
                 )
             })?,
@@ -151,10 +151,10 @@ impl Survey {
         open: &[&'a Spec],
         known: &[String],
     ) -> Result<Vec<Feed<'a>>, String> {
-        let refuse = |why: &str| {
-            let (wanted, found) = (wanted(open), self.found());
+        let error = |reason: &str| {
+            let (expected, found) = (describe_inputs(open), self.found());
             format!(
-                "{wanted}, and {found}{why}; list the model's features in order with --columns a,b,c"
+                "{expected}, and {found}{reason}; list the model's features in order with --columns a,b,c"
             )
         };
         let is_taken = |name: &String| {
@@ -170,13 +170,13 @@ impl Survey {
             }
         }
         if !absent.is_empty() && (self.has_names || !present.is_empty()) {
-            return Err(refuse(&format!(
+            return Err(error(&format!(
                 ", but lacks the features {}",
                 list(absent.into_iter())
             )));
         }
         if !present.is_empty() {
-            return share(open, &present).ok_or_else(|| refuse(""));
+            return share(open, &present).ok_or_else(|| error(""));
         }
         let all: Vec<&Column> = self
             .columns
@@ -184,19 +184,19 @@ impl Survey {
             .filter(|column| !column.is_index)
             .collect();
         let [spec] = specs else {
-            return Err(refuse(""));
+            return Err(error(""));
         };
         // With string data, a header is indistinguishable from a data row.
         if spec.datatype == DataType::Bytes && self.is_table && self.has_names {
             return Err(
-                refuse("") + ", or with --columns column_1,... if the first line is not a header"
+                error("") + ", or with --columns column_1,... if the first line is not a header"
             );
         }
         let is_certain =
             |feeds: &Vec<Feed<'_>>| width(spec).is_some() || feeds[0].has_lists || !self.has_names;
         share(open, &all)
             .filter(is_certain)
-            .ok_or_else(|| refuse(""))
+            .ok_or_else(|| error(""))
     }
 }
 
@@ -217,17 +217,17 @@ fn check_inputs(specs: &[Spec]) -> Result<(), String> {
     }
 }
 
-fn wanted(specs: &[&Spec]) -> String {
-    let one = |spec: &&Spec| match width(spec) {
+fn describe_inputs(specs: &[&Spec]) -> String {
+    let describe = |spec: &&Spec| match width(spec) {
         Some(1) => format!("the input {spec} takes 1 column"),
         Some(width) => format!("the input {spec} takes {width} columns or one list column"),
         None => format!("the input {spec} takes any number of columns or one list column"),
     };
-    specs.iter().map(one).collect::<Vec<_>>().join(", ")
+    specs.iter().map(describe).collect::<Vec<_>>().join(", ")
 }
 
 /// Feeds an input from a single column, if one is sufficient.
-fn alone<'a>(spec: &'a Spec, column: &'a Column) -> Option<Feed<'a>> {
+fn single_column_feed<'a>(spec: &'a Spec, column: &'a Column) -> Option<Feed<'a>> {
     let is_single = width(spec) == Some(1);
     // A string may look like a list.
     let has_lists = match column.has_lists {
@@ -252,7 +252,7 @@ fn share_by_name<'a>(specs: &'a [Spec], columns: &[&'a Column]) -> Option<Vec<Fe
             .position(|column| loose(&column.name) == loose(&spec.name));
         let at = at.filter(|_| specs.len() > 1 && width(spec) == Some(1));
         open.extend(at.is_none().then_some(spec));
-        feeds.push(at.and_then(|at| alone(spec, rest.remove(at))));
+        feeds.push(at.and_then(|at| single_column_feed(spec, rest.remove(at))));
     }
     let mut rest = share(&open, &rest)?.into_iter();
     feeds
@@ -266,8 +266,8 @@ fn share<'a>(specs: &[&'a Spec], mut columns: &[&'a Column]) -> Option<Vec<Feed<
     let mut feeds = Vec::new();
     for (at, spec) in specs.iter().enumerate() {
         let (first, is_last) = (columns.first()?, at + 1 == specs.len());
-        let is_alone = first.has_lists == Some(true) || is_last && columns.len() == 1;
-        let feed = match alone(spec, first).filter(|_| is_alone) {
+        let is_single_column = first.has_lists == Some(true) || is_last && columns.len() == 1;
+        let feed = match single_column_feed(spec, first).filter(|_| is_single_column) {
             Some(feed) => feed,
             None => {
                 let count = width(spec).or(is_last.then_some(columns.len()))?;

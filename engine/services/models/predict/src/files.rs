@@ -33,18 +33,18 @@ pub(crate) fn exists(path: &Path) -> bool {
     path.symlink_metadata().is_ok()
 }
 
-pub(crate) fn is_folder(path: &Path) -> bool {
+pub(crate) fn is_directory(path: &Path) -> bool {
     path.is_dir()
 }
 
 /// Returns whether both paths refer to the same file.
-pub(crate) fn is_same(one: &Path, other: &Path) -> bool {
-    let both = (fs::canonicalize(one), fs::canonicalize(other));
-    matches!(both, (Ok(one), Ok(other)) if one == other)
+pub(crate) fn is_same(left: &Path, other: &Path) -> bool {
+    let both = (fs::canonicalize(left), fs::canonicalize(other));
+    matches!(both, (Ok(left), Ok(other)) if left == other)
 }
 
 /// Returns the path of a temporary file next to `path`.
-pub(crate) fn beside(path: &Path, ending: &str) -> PathBuf {
+pub(crate) fn sibling_path(path: &Path, ending: &str) -> PathBuf {
     path.with_added_extension(ending)
 }
 
@@ -58,14 +58,14 @@ pub(crate) fn remove(path: &Path) -> Result<()> {
 /// Renames a file durably, so that the rename survives a power loss.
 pub(crate) fn rename(from: &Path, to: &Path) -> Result<()> {
     fs::rename(from, to).at(to)?;
-    sync_folder(to)
+    sync_directory(to)
 }
 
 /// Fsyncs a file's parent directory, to make its directory entry durable.
-pub(crate) fn sync_folder(file: &Path) -> Result<()> {
-    let folder = file.parent().filter(|path| !path.as_os_str().is_empty());
+pub(crate) fn sync_directory(file: &Path) -> Result<()> {
+    let directory = file.parent().filter(|path| !path.as_os_str().is_empty());
     // Some systems cannot open or fsync a directory.
-    match File::open(folder.unwrap_or(Path::new("."))).map(|folder| folder.sync_all()) {
+    match File::open(directory.unwrap_or(Path::new("."))).map(|directory| directory.sync_all()) {
         Ok(Err(error)) if error.kind() != io::ErrorKind::InvalidInput => {
             Err(Error::at(file, error))
         }

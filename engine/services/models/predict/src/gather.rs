@@ -31,24 +31,29 @@ pub(crate) struct Gatherer<'a> {
 fn shape_for(spec: &Spec, written: &[usize], shape: &mut Vec<usize>) -> Result<(), String> {
     let count: usize = written.iter().product();
     shape.clear();
-    let Some(wanted) = row_shape(spec) else {
+    let Some(expected) = row_shape(spec) else {
         shape.extend(written);
         return Ok(());
     };
-    let fixed = || wanted.iter().filter_map(|size| usize::try_from(*size).ok());
+    let fixed = || {
+        expected
+            .iter()
+            .filter_map(|size| usize::try_from(*size).ok())
+    };
     let (known, free) = (
         fixed().fold(1, usize::saturating_mul),
-        wanted.len() - fixed().count(),
+        expected.len() - fixed().count(),
     );
-    if written.len() == wanted.len() {
+    if written.len() == expected.len() {
         shape.extend(written);
-    } else if free <= 1 && (written.len() <= 1 || wanted.len() <= 1) {
+    } else if free <= 1 && (written.len() <= 1 || expected.len() <= 1) {
         let size = |size: &i64| usize::try_from(*size).unwrap_or(count / known.max(1));
-        shape.extend(wanted.iter().map(size));
+        shape.extend(expected.iter().map(size));
     }
-    let fits = shape.len() == wanted.len()
+    let fits = shape.len() == expected.len()
         && Tensor::count(shape) == Some(count)
-        && (shape.iter().zip(wanted)).all(|(size, wanted)| *wanted < 0 || *size as i64 == *wanted);
+        && (shape.iter().zip(expected))
+            .all(|(size, expected)| *expected < 0 || *size as i64 == *expected);
     match written {
         _ if fits => Ok(()),
         [] | [_] => Err(format!("found {count} values, but the input is {spec}")),
@@ -73,7 +78,7 @@ impl Part {
                     .and_then(|written| shape_for(feed.spec, &written, &mut self.shape)),
                 Cell::Null | Cell::Typed(..) => Err("expected a list".into()),
             };
-            read.map_err(|why| RowError::Cell(column.name.clone(), why))?;
+            read.map_err(|reason| RowError::Cell(column.name.clone(), reason))?;
         }
         match feed.columns.len() {
             _ if feed.has_lists => Ok(()),
@@ -120,10 +125,10 @@ impl<'a> Gatherer<'a> {
         Ok(())
     }
 
-    /// Returns whether the row just read has the same shapes as the batch, and fits with it in `most_bytes`.
-    pub fn has_room(&self, most_bytes: usize) -> bool {
+    /// Returns whether the row just read has the same shapes as the batch, and fits with it in `max_bytes`.
+    pub fn has_room(&self, max_bytes: usize) -> bool {
         let is_alike = (self.row.iter().zip(&self.all)).all(|(row, all)| row.shape == all.shape);
-        self.rows == 0 || is_alike && self.bytes + self.row_bytes() <= most_bytes
+        self.rows == 0 || is_alike && self.bytes + self.row_bytes() <= max_bytes
     }
 
     fn row_bytes(&self) -> usize {
@@ -164,15 +169,15 @@ pub(crate) enum RowError {
 }
 
 /// Formats a row error with its location.
-pub(crate) fn placed(source: &Source, why: &RowError) -> String {
-    let mark = match why {
+pub(crate) fn placed(source: &Source, reason: &RowError) -> String {
+    let mark = match reason {
         RowError::Row(_) => ':',
         RowError::Cell(..) => ',',
     };
-    format!("{}{mark} {why}", source.place())
+    format!("{}{mark} {reason}", source.location())
 }
 
-/// Reads up to `most_rows` rows as a model's inputs. The rows are chosen deterministically and spread evenly over the
+/// Reads up to `max_rows` rows as a model's inputs. The rows are chosen deterministically and spread evenly over the
 /// file.
 ///
 /// Also returns the feature column names in order, or none if the file has no header. The tensors hold all the rows,
@@ -181,11 +186,11 @@ pub fn read_sample(
     file: &Path,
     signature: &Signature,
     columns: &[String],
-    most_rows: usize,
+    max_rows: usize,
 ) -> Result<(Vec<Tensor>, Vec<String>), Error> {
     let survey = Survey::of(file, features::expected(signature, columns, &[]))?;
     let feeds = survey.feeds(signature, columns, &[])?;
-    let (rows, count) = (u128::from(survey.rows), survey.rows.min(most_rows as u64));
+    let (rows, count) = (u128::from(survey.rows), survey.rows.min(max_rows as u64));
     if count == 0 {
         return Err(Error::at(file, "the sample has no rows"));
     }
@@ -203,7 +208,7 @@ pub fn read_sample(
                     "its lists differ in length from those of earlier rows".into(),
                 )),
             });
-        read.map_err(|why| placed(&source, &why) + "; correct or remove the row")
+        read.map_err(|reason| placed(&source, &reason) + "; correct or remove the row")
             .at(file)?;
         gatherer.add();
     }

@@ -2,7 +2,7 @@
 
 use crate::{
     At, Error, Job, Progress, RequestError, Result, Served,
-    checkpoint::{self, Answer, Checkpoint, Entries, Entry, Identity},
+    checkpoint::{self, BatchResult, Checkpoint, Entries, Entry, Identity},
     features::{self, Feed},
     files,
     gather::{Gatherer, placed},
@@ -35,22 +35,23 @@ impl Tally {
         }
     }
 
-    fn add(&mut self, answer: &Answer, model: &Served) {
-        let mut has_nan = vec![false; answer.rows];
-        for (spec, (width, raw)) in model.signature.outputs.iter().zip(&answer.outputs) {
+    fn add(&mut self, result: &BatchResult, model: &Served) {
+        let mut has_nan = vec![false; result.rows];
+        for (spec, (width, raw)) in model.signature.outputs.iter().zip(&result.outputs) {
             let floats = spec
                 .datatype
                 .is_float()
                 .then(|| Data::from_raw(spec.datatype, raw));
             if let Some(data) = floats.flatten() {
-                let places = (0..data.len()).filter(|at| data.number(*at).is_some_and(f64::is_nan));
-                places.for_each(|at| has_nan[(at / width).min(answer.rows - 1)] = true);
+                let indexes =
+                    (0..data.len()).filter(|at| data.number(*at).is_some_and(f64::is_nan));
+                indexes.for_each(|at| has_nan[(at / width).min(result.rows - 1)] = true);
             }
         }
         self.progress.nan_rows += has_nan.iter().filter(|has| **has).count() as u64;
-        self.progress.rows += answer.rows as u64;
-        self.progress.bad_rows += answer.bad.len() as u64;
-        for (seen, (width, _)) in self.widths.iter_mut().zip(&answer.outputs) {
+        self.progress.rows += result.rows as u64;
+        self.progress.bad_rows += result.bad.len() as u64;
+        for (seen, (width, _)) in self.widths.iter_mut().zip(&result.outputs) {
             seen.see(*width);
         }
     }
@@ -147,7 +148,7 @@ impl Job {
 
     /// Returns the path of the temporary file to which the output is written before the rename.
     fn partial(&self) -> PathBuf {
-        files::beside(&self.output, "partial")
+        files::sibling_path(&self.output, "partial")
     }
 
     fn check(&self) -> Result<Format> {
@@ -161,7 +162,7 @@ impl Job {
             _ if written.iter().any(|path| files::is_same(path, &self.input)) => {
                 "the output would replace the input; choose another output"
             }
-            _ if files::is_folder(&self.output) => "the output is a directory; specify a file",
+            _ if files::is_directory(&self.output) => "the output is a directory; specify a file",
             _ if self.rows == 0 => "a request must have at least one row",
             None => "the output file name must end in .csv, .tsv, .jsonl, .ndjson or .parquet",
             Some(format) => return Ok(format),
@@ -199,7 +200,7 @@ impl Run<'_> {
         let feeds = survey.feeds(&model.signature, &job.columns, &model.columns)?;
         let features = feeds.iter().flat_map(|feed| &feed.columns);
         self.tally.progress.features = features.map(|column| column.name.clone()).collect();
-        let kept = match &job.keep {
+        let passthrough = match &job.keep {
             Some(names) => survey.find_all(names, "--keep").at(&job.input)?,
             None => survey.columns.iter().collect(),
         };
@@ -213,7 +214,7 @@ impl Run<'_> {
                 .flat_map(|feed| &feed.columns)
                 .map(|column| column.at)
                 .collect(),
-            kept: kept.iter().map(|column| column.at).collect(),
+            kept: passthrough.iter().map(|column| column.at).collect(),
             rows: job.rows,
             skip_bad_rows: job.skip_bad_rows,
         })?;
@@ -226,15 +227,15 @@ impl Run<'_> {
             }
         };
         check_absent()?;
-        self.ask_all(&survey, &feeds, predict, progress)?;
+        self.send_all(&survey, &feeds, predict, progress)?;
         self.checkpoint.sync()?;
-        let (survey, kept, widths) = (&survey, &kept[..], &self.tally.widths[..]);
+        let (survey, passthrough, widths) = (&survey, &passthrough[..], &self.tally.widths[..]);
         Output {
             job,
             format,
             model,
             survey,
-            kept,
+            passthrough,
             widths,
         }
         .write(&job.partial())?;
@@ -260,10 +261,10 @@ impl Run<'_> {
         if let Some(difference) = &difference
             && !self.job.overwrite
         {
-            let what = format!(
+            let message = format!(
                 "an interrupted run {difference}; repeat that run, or start over with --overwrite"
             );
-            return Err(Error::at(&self.job.output, what));
+            return Err(Error::at(&self.job.output, message));
         }
         if difference.is_some() || !self.is_resumable {
             self.is_resumable = false;
@@ -276,7 +277,7 @@ impl Run<'_> {
         let mut is_written = false;
         while let Some(entry) = entries.next()? {
             match entry {
-                Entry::Answer(answer) => self.tally.add(&answer, self.model),
+                Entry::Answer(result) => self.tally.add(&result, self.model),
                 Entry::Job(_) | Entry::Written => is_written = true,
             }
         }
@@ -286,7 +287,7 @@ impl Run<'_> {
 
     /// Sends the rows that have no result yet. Batching depends only on the rows, so a resumed run sends the same
     /// requests.
-    fn ask_all(
+    fn send_all(
         &mut self,
         survey: &Survey,
         feeds: &[Feed<'_>],
@@ -294,7 +295,7 @@ impl Run<'_> {
         progress: &mut dyn FnMut(&Progress),
     ) -> Result<()> {
         let is_fixed = |feed: &Feed<'_>| feed.spec.shape.is_some() && !feed.spec.has_rows();
-        let most_rows = if feeds.iter().any(is_fixed) {
+        let max_rows = if feeds.iter().any(is_fixed) {
             1
         } else {
             self.job.rows
@@ -306,65 +307,66 @@ impl Run<'_> {
             match gatherer.read(&source) {
                 Ok(()) => {
                     if !gatherer.has_room(CALL_BYTES) {
-                        progress(self.ask(&mut gatherer, &mut bad, predict)?);
+                        progress(self.send(&mut gatherer, &mut bad, predict)?);
                     }
                     gatherer.add();
                 }
-                Err(why) if self.job.skip_bad_rows => {
-                    bad.push((gatherer.rows + bad.len(), why.to_string()))
+                Err(reason) if self.job.skip_bad_rows => {
+                    bad.push((gatherer.rows + bad.len(), reason.to_string()))
                 }
-                Err(why) => {
+                Err(reason) => {
                     // Either fix changes the job's identity, so the checkpoint cannot be reused.
                     self.is_resumable = false;
-                    let what = placed(&source, &why) + "; correct the row, or pass --skip-bad-rows";
-                    return Err(Error::at(&self.job.input, what));
+                    let message =
+                        placed(&source, &reason) + "; correct the row, or pass --skip-bad-rows";
+                    return Err(Error::at(&self.job.input, message));
                 }
             }
-            if gatherer.rows == most_rows || bad.len() == MAX_BAD || number == survey.rows {
-                progress(self.ask(&mut gatherer, &mut bad, predict)?);
+            if gatherer.rows == max_rows || bad.len() == MAX_BAD || number == survey.rows {
+                progress(self.send(&mut gatherer, &mut bad, predict)?);
             }
         }
         Ok(())
     }
 
     /// Sends the gathered rows, and appends the result to the checkpoint. Rejected rows are found by bisection.
-    fn ask(
+    fn send(
         &mut self,
         gatherer: &mut Gatherer<'_>,
         bad: &mut Vec<(usize, String)>,
         predict: Predict<'_>,
     ) -> Result<&Progress> {
         let (good, done) = (gatherer.rows, self.tally.progress.rows);
-        let mut answer = Answer {
+        let mut result = BatchResult {
             rows: good + bad.len(),
             bad: std::mem::take(bad),
             outputs: Vec::new(),
         };
         if good > 0 {
-            let place = format!("rows {} to {}", done + 1, done + answer.rows as u64);
+            let location = format!("rows {} to {}", done + 1, done + result.rows as u64);
             let advice = if done > 0 {
                 "; run the same command again to resume"
             } else {
                 ""
             };
-            let is_bad = |at: &usize| answer.bad.binary_search_by_key(at, |(at, _)| *at).is_ok();
-            let positions = Vec::from_iter((0..answer.rows).filter(|at| !is_bad(at)));
+            let is_bad = |at: &usize| result.bad.binary_search_by_key(at, |(at, _)| *at).is_ok();
+            let positions = Vec::from_iter((0..result.rows).filter(|at| !is_bad(at)));
             let mut pending = vec![(&positions[..], gatherer.take())];
             while let Some((positions, inputs)) = pending.pop() {
                 let (rows, half) = (positions.len(), positions.len() / 2);
                 match predict(inputs.clone()) {
                     Ok(tensors) => append_outputs(
-                        &mut answer.outputs,
+                        &mut result.outputs,
                         &self.model.signature.outputs,
                         &tensors,
                         rows,
                     )
-                    .map_err(|why| format!("{place}: {why}"))
+                    .map_err(|reason| format!("{location}: {reason}"))
                     .at(&self.job.input)?,
-                    Err(RequestError::Failed(why)) => {
+                    Err(RequestError::Failed(reason)) => {
                         return Err(Error::at(
                             &self.job.input,
-                            format!("{place}: {why}{advice}"),
+                            format!("{location}: {reason}{advice}"),
                         ));
                     }
                     Err(RequestError::Rejected(_)) if rows > 1 => {
@@ -376,23 +378,25 @@ impl Run<'_> {
                             (&positions[part], inputs)
                         }))
                     }
-                    Err(RequestError::Rejected(why)) if self.job.skip_bad_rows => {
-                        answer.bad.push((positions[0], why))
+                    Err(RequestError::Rejected(reason)) if self.job.skip_bad_rows => {
+                        result.bad.push((positions[0], reason))
                     }
-                    Err(RequestError::Rejected(why)) => {
+                    Err(RequestError::Rejected(reason)) => {
                         self.is_resumable = false;
                         let row = done + positions[0] as u64 + 1;
                         return Err(Error::at(
                             &self.job.input,
-                            format!("row {row}: {why}; correct the row, or pass --skip-bad-rows"),
+                            format!(
+                                "row {row}: {reason}; correct the row, or pass --skip-bad-rows"
+                            ),
                         ));
                     }
                 }
             }
-            answer.bad.sort();
+            result.bad.sort();
         }
-        self.tally.add(&answer, self.model);
-        self.checkpoint.append(&Entry::Answer(answer))?;
+        self.tally.add(&result, self.model);
+        self.checkpoint.append(&Entry::Answer(result))?;
         self.is_resumable = true;
         Ok(&self.tally.progress)
     }

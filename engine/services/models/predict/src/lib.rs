@@ -91,8 +91,8 @@ pub struct Error(pub String);
 type Result<T, E = Error> = std::result::Result<T, E>;
 
 impl Error {
-    fn at(file: &Path, what: impl std::fmt::Display) -> Error {
-        Error(format!("{}: {what}", file.display()))
+    fn at(file: &Path, message: impl std::fmt::Display) -> Error {
+        Error(format!("{}: {message}", file.display()))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::{
     At, Error, Job, Result, Served,
-    checkpoint::{self, Answer, Entries, Entry},
+    checkpoint::{self, BatchResult, Entries, Entry},
     features,
     files::{self, File},
     source::Cell,
@@ -74,7 +74,7 @@ pub(crate) struct Output<'a> {
     pub format: Format,
     pub model: &'a Served,
     pub survey: &'a Survey,
-    pub kept: &'a [&'a Column],
+    pub passthrough: &'a [&'a Column],
     pub widths: &'a [Width],
 }
 
@@ -187,7 +187,7 @@ impl Output<'_> {
         (!is_list).then_some(width)
     }
 
-    fn kept_type(&self, column: &Column) -> Type {
+    fn passthrough_type(&self, column: &Column) -> Type {
         match (column.ty, self.format, column.kind) {
             (Some(ty), ..) => ty,
             (_, Format::Json, _) if self.survey.is_json => Type::Json,
@@ -200,15 +200,16 @@ impl Output<'_> {
     }
 
     fn fields(&self, spreads: &[Option<usize>]) -> Vec<Field> {
-        let kept = |column: &&Column| Field::new(&column.name, self.kept_type(column));
-        let mut fields: Vec<Field> = self.kept.iter().map(kept).collect();
-        let mut taken: BTreeSet<String> = fields
+        let passthrough =
+            |column: &&Column| Field::new(&column.name, self.passthrough_type(column));
+        let mut fields: Vec<Field> = self.passthrough.iter().map(passthrough).collect();
+        let mut used_names: BTreeSet<String> = fields
             .iter()
             .map(|field| field.name.to_lowercase())
             .collect();
         let mut field = |name: &str, ty| {
             let mut name = name.to_owned();
-            while !taken.insert(name.to_lowercase()) {
+            while !used_names.insert(name.to_lowercase()) {
                 name.insert_str(0, PREFIX);
             }
             Field::new(name, ty)
@@ -275,28 +276,31 @@ impl Output<'_> {
         };
         let (mut source, mut entries) = (self.survey.source()?, Entries::open(&self.job.output)?);
         while source.number < self.survey.rows {
-            let Entry::Answer(answer) = entries.next()?.ok_or_else(|| self.damaged())? else {
+            let Entry::Answer(result) = entries.next()?.ok_or_else(|| self.corruption_error())?
+            else {
                 continue;
             };
             let (outputs, mut bad, mut good) =
-                (self.outputs(&answer)?, answer.bad.iter().peekable(), 0);
-            for row in 0..answer.rows {
+                (self.outputs(&result)?, result.bad.iter().peekable(), 0);
+            for row in 0..result.rows {
                 source.go_to(source.number + 1)?;
-                for column in self.kept {
+                for column in self.passthrough {
                     self.keep(source.cell(column.at), &mut sheet);
                 }
                 sheet.value(&Value::Int(source.number.into()));
-                let why = bad.next_if(|(at, _)| *at == row).map(|(_, why)| why);
-                match why {
+                let reason = bad.next_if(|(at, _)| *at == row).map(|(_, reason)| reason);
+                match reason {
                     Some(_) => (0..spreads.iter().map(|spread| spread.unwrap_or(1)).sum())
                         .for_each(|_: usize| sheet.value(&Value::Null)),
                     None => put_outputs(&outputs, &spreads, good, &mut sheet),
                 }
-                good += usize::from(why.is_none());
+                good += usize::from(reason.is_none());
                 sheet.text(&self.model.name);
                 sheet.value(&Value::Int(self.model.version.into()));
                 if self.job.skip_bad_rows {
-                    sheet.value(&why.map_or(Value::Null, |why| Value::Text(why.clone().into())));
+                    sheet.value(
+                        &reason.map_or(Value::Null, |reason| Value::Text(reason.clone().into())),
+                    );
                 }
                 sheet.end_row()?;
             }
@@ -309,13 +313,13 @@ impl Output<'_> {
     }
 
     /// Returns the row width and the elements of each output in a result.
-    fn outputs(&self, answer: &Answer) -> Result<Vec<(usize, Data)>> {
-        let good = answer.rows - answer.bad.len();
+    fn outputs(&self, result: &BatchResult) -> Result<Vec<(usize, Data)>> {
+        let good = result.rows - result.bad.len();
         let decode = |((width, raw), spec): (&(usize, Vec<u8>), &Spec)| {
             let data = Data::from_raw(spec.datatype, raw).filter(|data| data.len() == good * width);
-            Ok((*width, data.ok_or_else(|| self.damaged())?))
+            Ok((*width, data.ok_or_else(|| self.corruption_error())?))
         };
-        answer
+        result
             .outputs
             .iter()
             .zip(&self.model.signature.outputs)
@@ -323,7 +327,7 @@ impl Output<'_> {
             .collect()
     }
 
-    fn damaged(&self) -> Error {
+    fn corruption_error(&self) -> Error {
         Error::at(
             &checkpoint::path_of(&self.job.output),
             "the checkpoint is corrupt; remove it and run again",

@@ -150,7 +150,7 @@ impl Source {
     }
 
     /// Describes the current row's location, for error messages.
-    pub fn place(&self) -> String {
+    pub fn location(&self) -> String {
         match &self.rows {
             Rows::Text(rows) => format!("row {} (line {})", self.number, rows.line()),
             Rows::Typed { .. } => format!("row {}", self.number),

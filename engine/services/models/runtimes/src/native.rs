@@ -141,16 +141,16 @@ struct Network {
 
 impl Network {
     fn compute(&self, inputs: &[Tensor], pool: Arc<ThreadPool>) -> Result<Vec<Tensor>, Failed> {
-        let given = self.inputs.iter().zip(&self.signature.inputs).zip(inputs);
-        let given = given
+        let feeds = self.inputs.iter().zip(&self.signature.inputs).zip(inputs);
+        let feeds = feeds
             .map(|((node, spec), tensor)| Ok((*node, values::input(spec, tensor)?)))
             .collect::<Result<_, Failed>>()?;
         let options = RunOptions::default().with_thread_pool(Some(pool));
-        let results = self.model.run(given, &self.outputs, Some(options));
+        let results = self.model.run(feeds, &self.outputs, Some(options));
         let mut results = results.map_err(|error| Failed(error.to_string()))?;
         let magnitudes = results.split_off(self.signature.outputs.len());
         for (magnitude, node) in magnitudes.into_iter().zip(&self.watched) {
-            if matches!(magnitude, Value::FloatTensor(all) if all.iter().any(|one| *one >= i32::MAX as f32))
+            if matches!(magnitude, Value::FloatTensor(all) if all.iter().any(|value| *value >= i32::MAX as f32))
             {
                 return Err(Failed(format!(
                     "a result of {node} does not fit the 32 bits that rten uses for INT64"
@@ -182,7 +182,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn its_threads_are_told_from_others() {
+    fn its_threads_are_distinguished_from_others() {
         assert!(ThreadPool::with_num_threads(1).run(is_on_own_thread));
         assert!(!is_on_own_thread());
     }

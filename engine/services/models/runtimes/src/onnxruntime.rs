@@ -15,7 +15,7 @@ const LIBRARY: &str = "ONNX Runtime";
 
 /// The setting for the directory of a model's external weights. If it is unset, a model can reference files in the
 /// working directory.
-const WEIGHTS_FOLDER: &str = "session.model_external_initializers_file_folder_path";
+const WEIGHTS_DIRECTORY: &str = "session.model_external_initializers_file_folder_path";
 
 /// Runs models with ONNX Runtime, which supports nearly every operator.
 ///
@@ -57,7 +57,7 @@ impl OnnxRuntime {
             .with_intra_threads(self.threads)?
             .with_intra_op_spinning(false)?
             .with_inter_op_spinning(false)?
-            .with_config_entry(WEIGHTS_FOLDER, "/dev/null")?
+            .with_config_entry(WEIGHTS_DIRECTORY, "/dev/null")?
             .commit_from_memory(file)
     }
 }
@@ -120,15 +120,15 @@ struct Sessions {
 
 impl Sessions {
     fn compute(&self, inputs: &[Tensor], session: &mut Session) -> ort::Result<Vec<Tensor>> {
-        let about = |what: &str, name: &str, error: ort::Error| {
-            ort::Error::new(format!("{what} `{name}`: {}", error.message()))
+        let about = |role: &str, name: &str, error: ort::Error| {
+            ort::Error::new(format!("{role} `{name}`: {}", error.message()))
         };
-        let mut given = Vec::with_capacity(inputs.len());
+        let mut feeds = Vec::with_capacity(inputs.len());
         for (spec, tensor) in self.signature.inputs.iter().zip(inputs) {
             let value = values::input(tensor).map_err(|error| about("input", &spec.name, error))?;
-            given.push((spec.name.as_str(), value));
+            feeds.push((spec.name.as_str(), value));
         }
-        let results = session.run(given)?;
+        let results = session.run(feeds)?;
         let outputs = self.signature.outputs.iter().map(|spec| {
             let value = results.get(&spec.name);
             (value.ok_or_else(|| ort::Error::new("missing from the results")))

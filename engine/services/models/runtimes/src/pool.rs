@@ -20,9 +20,9 @@ impl<T> IdlePool<T> {
         work: impl FnOnce(&mut T) -> Result<R, E>,
     ) -> Result<R, E> {
         let spare = self.idle().pop();
-        let mut thing = spare.map_or_else(make, Ok)?;
-        let result = work(&mut thing);
-        self.idle().push(thing);
+        let mut item = spare.map_or_else(make, Ok)?;
+        let result = work(&mut item);
+        self.idle().push(item);
         result
     }
 

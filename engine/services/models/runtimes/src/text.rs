@@ -191,8 +191,9 @@ impl Embedder {
 
     /// Returns the tokens of a text, and whether it was truncated.
     fn tokenize(&self, text: &[u8]) -> Result<(Encoding, bool), String> {
-        let whole = str::from_utf8(text).map_err(|_| "a text is not valid UTF-8")?;
-        let text = &whole[..whole.floor_char_boundary(self.settings.max_tokens * BYTES_PER_TOKEN)];
+        let decoded = str::from_utf8(text).map_err(|_| "a text is not valid UTF-8")?;
+        let text =
+            &decoded[..decoded.floor_char_boundary(self.settings.max_tokens * BYTES_PER_TOKEN)];
         let encoding = match self.settings.lowercase {
             true => self.tokenizer.encode_fast(text.to_lowercase(), true),
             false => self.tokenizer.encode_fast(text, true),
@@ -201,7 +202,7 @@ impl Embedder {
         if encoding.is_empty() {
             return Err("a text has no tokens".to_owned());
         }
-        let is_truncated = !encoding.take_overflowing().is_empty() || text.len() < whole.len();
+        let is_truncated = !encoding.take_overflowing().is_empty() || text.len() < decoded.len();
         Ok((encoding, is_truncated))
     }
 

@@ -7,7 +7,7 @@ use crate::{
     names::check_alias,
 };
 use holdfast_api::{
-    Answer, Problem, RequestContext, Typed, operations,
+    Problem, RequestContext, Typed, TypedResponse, operations,
     table::{Operation, Reply},
     units::{parse_bytes, parse_duration},
 };
@@ -147,10 +147,10 @@ fn percent(text: &str) -> Result<f64, Problem> {
     )
 }
 
-type Made = Result<(String, Order), Problem>;
+type ParsedOrder = Result<(String, Order), Problem>;
 
-fn deploy(request: DeployRequest) -> Made {
-    let place = Placing {
+fn deploy(request: DeployRequest) -> ParsedOrder {
+    let placement = Placing {
         is_forced: request.force,
         ..Placing::default()
     };
@@ -158,12 +158,12 @@ fn deploy(request: DeployRequest) -> Made {
         request.name,
         Order::Place {
             version: request.version,
-            place,
+            place: placement,
         },
     ))
 }
 
-fn share(request: ShareRequest, role: Role) -> Made {
+fn share(request: ShareRequest, role: Role) -> ParsedOrder {
     let percent = match (request.percent, role) {
         (Some(text), _) => percent(&text)?,
         (None, Role::Shadow) => 100.0,
@@ -173,7 +173,7 @@ fn share(request: ShareRequest, role: Role) -> Made {
             ));
         }
     };
-    let place = Placing {
+    let placement = Placing {
         role,
         percent,
         is_forced: false,
@@ -182,7 +182,7 @@ fn share(request: ShareRequest, role: Role) -> Made {
         request.name,
         Order::Place {
             version: request.version,
-            place,
+            place: placement,
         },
     ))
 }
@@ -193,11 +193,11 @@ fn alias(
         alias,
         version,
     }: AliasRequest,
-) -> Made {
+) -> ParsedOrder {
     check_alias(&alias).map(|()| (name, Order::Alias { alias, version }))
 }
 
-fn set(request: SetRequest) -> Made {
+fn set(request: SetRequest) -> ParsedOrder {
     let delay = request.delay.map(|text| {
         if text == "0" {
             parse_duration("0s")
@@ -207,7 +207,7 @@ fn set(request: SetRequest) -> Made {
     });
     let delay = delay
         .transpose()
-        .map_err(|why| Problem::bad_request(format!("delay: {why}")))?;
+        .map_err(|reason| Problem::bad_request(format!("delay: {reason}")))?;
     let size = request
         .log_size
         .map(|text| text.parse().or_else(|_| parse_bytes(&text)))
@@ -218,7 +218,7 @@ fn set(request: SetRequest) -> Made {
         queue: request.queue,
         instances: request.instances,
         log_percent: request.log_percent.as_deref().map(percent).transpose()?,
-        log_bytes: size.map_err(|why| Problem::bad_request(format!("log_size: {why}")))?,
+        log_bytes: size.map_err(|reason| Problem::bad_request(format!("log_size: {reason}")))?,
     };
     if retuning == Retuning::default() {
         return Err(Problem::bad_request(
@@ -229,54 +229,57 @@ fn set(request: SetRequest) -> Made {
     Ok((request.name, Order::Tune(retuning)))
 }
 
-async fn carry(asked: RequestContext<'_>, made: Made) -> Result<Answer<Changed>, Problem> {
-    let (name, order) = made?;
-    let (changed, is_replayed) = Server::of(asked.parts)?
-        .change(asked.caller(), &name, &order)
+async fn carry(
+    context: RequestContext<'_>,
+    parsed: ParsedOrder,
+) -> Result<TypedResponse<Changed>, Problem> {
+    let (name, order) = parsed?;
+    let (changed, is_replayed) = Server::of(context.parts)?
+        .change(context.caller(), &name, &order)
         .await?;
-    Ok(Answer::from(changed).replayed(is_replayed))
+    Ok(TypedResponse::from(changed).replayed(is_replayed))
 }
 
 /// Describes a write operation that responds with the model.
 const fn changing<T: Typed>(method: Method, id: &'static str, summary: &'static str) -> Operation {
     let reply = Reply::json::<T::Reply>("The model.");
-    Operation::change::<T>(method, id, WRITES, summary, reply).refusing(OF_CHANGES)
+    Operation::change::<T>(method, id, WRITES, summary, reply).with_errors(OF_CHANGES)
 }
 
 operations! {
-    Deploy: DeployRequest => Changed, at "/v1/models/{name}/deploy", by |asked, request| carry(asked, deploy(request)),
+    Deploy: DeployRequest => Changed, at "/v1/models/{name}/deploy", by |context, request| carry(context, deploy(request)),
         changing::<Self>(Method::POST, "modelsDeploy", "Make a version live and end the canary")
             .with_body::<Self>("The version.").verb("deploy", &[("version", "")]), show: Changed::text;
 
-    Canary: ShareRequest => Changed, at "/v1/models/{name}/canary", by |asked, request| carry(asked, share(request, Role::Canary)),
+    Canary: ShareRequest => Changed, at "/v1/models/{name}/canary", by |context, request| carry(context, share(request, Role::Canary)),
         changing::<Self>(Method::POST, "modelsCanary", "Route a percentage of requests to a canary version")
             .with_body::<Self>("The version and its percentage.").verb("canary", &[("version", "")]), show: Changed::text;
 
-    Shadow: ShareRequest => Changed, at "/v1/models/{name}/shadow", by |asked, request| carry(asked, share(request, Role::Shadow)),
+    Shadow: ShareRequest => Changed, at "/v1/models/{name}/shadow", by |context, request| carry(context, share(request, Role::Shadow)),
         changing::<Self>(Method::POST, "modelsShadow", "Run a shadow version alongside the live one, for comparison only")
             .with_body::<Self>("The version and its percentage.").verb("shadow", &[("version", "")]), show: Changed::text;
 
-    Alias: AliasRequest => Changed, at "/v1/models/{name}/alias", by |asked, request| carry(asked, alias(request)),
+    Alias: AliasRequest => Changed, at "/v1/models/{name}/alias", by |context, request| carry(context, alias(request)),
         changing::<Self>(Method::POST, "modelsAlias", "Set or remove a version alias that requests can use")
             .with_body::<Self>("The alias and its version.").verb("alias", &[("alias", ""), ("version", "")]), show: Changed::text;
 
-    Rollback: Named => Changed, at "/v1/models/{name}/rollback", by |asked, Named { name }| carry(asked, Ok((name, Order::Rollback))),
+    Rollback: Named => Changed, at "/v1/models/{name}/rollback", by |context, Named { name }| carry(context, Ok((name, Order::Rollback))),
         changing::<Self>(Method::POST, "modelsRollback", "End the canary or, if there is none, revert to the previous live version")
             .verb("rollback", &[]), show: Changed::text;
 
-    Set: SetRequest => Changed, at "/v1/models/{name}", by |asked, request| carry(asked, set(request)),
+    Set: SetRequest => Changed, at "/v1/models/{name}", by |context, request| carry(context, set(request)),
         changing::<Self>(Method::PATCH, "modelsSet", "Change a model's batching, queue or log settings")
             .with_body::<Self>("The new settings.").verb("set", &[]), show: Changed::text;
 
-    Load: Named => Changed, at "/v1/models/{name}/load", by |asked, Named { name }| carry(asked, Ok((name, Order::Load))),
+    Load: Named => Changed, at "/v1/models/{name}/load", by |context, Named { name }| carry(context, Ok((name, Order::Load))),
         changing::<Self>(Method::POST, "modelsLoad", "Serve an unloaded model again").verb("load", &[]), show: Changed::text;
 
-    Unload: Named => Changed, at "/v1/models/{name}/unload", by |asked, Named { name }| carry(asked, Ok((name, Order::Unload))),
+    Unload: Named => Changed, at "/v1/models/{name}/unload", by |context, Named { name }| carry(context, Ok((name, Order::Unload))),
         changing::<Self>(Method::POST, "modelsUnload", "Stop serving a model on all nodes, keeping its versions").verb("unload", &[]),
         show: Changed::text;
 
     Delete: DeleteRequest => Changed, at "/v1/models/{name}",
-        by |asked, DeleteRequest { name, version }| carry(asked, Ok((name, Order::Delete { version }))),
+        by |context, DeleteRequest { name, version }| carry(context, Ok((name, Order::Delete { version }))),
         changing::<Self>(Method::DELETE, "modelsDelete", "Delete a model with its versions and log, or delete one version")
             .verb("delete", &[]), show: Changed::text;
 }

@@ -106,8 +106,8 @@ pub(crate) async fn body(call: &mut Call<'_>, limit: u64, key: &str) -> Result<B
     let headers = call.head.headers.clone();
     let decoded = backend.host.blocking(move |_| {
         let (mut decoder, mut all) = (Decoder::for_headers(&headers)?, Vec::new());
-        let flow = decoder.push(&bytes, &mut |piece| {
-            all.extend_from_slice(piece);
+        let flow = decoder.push(&bytes, &mut |chunk| {
+            all.extend_from_slice(chunk);
             if all.len() > limit {
                 ControlFlow::Break(())
             } else {

@@ -114,15 +114,15 @@ pub struct CompareRequest {
     pub rows: Option<usize>,
 }
 
-fn bounded(what: &str, given: Option<usize>, usual: usize, most: usize) -> Result<usize, Problem> {
-    Some(given.unwrap_or(usual))
-        .filter(|count| (1..=most).contains(count))
-        .ok_or_else(|| Problem::bad_request(format!("{what} must be between 1 and {most}")))
+fn bounded(label: &str, value: Option<usize>, usual: usize, max: usize) -> Result<usize, Problem> {
+    Some(value.unwrap_or(usual))
+        .filter(|count| (1..=max).contains(count))
+        .ok_or_else(|| Problem::bad_request(format!("{label} must be between 1 and {max}")))
 }
 
 async fn log(server: &Server, request: LogRequest) -> Result<Logged, Problem> {
     let filter = Filter {
-        most: bounded("last", request.last, 20, MAX_LISTED)?,
+        limit: bounded("last", request.last, 20, MAX_LISTED)?,
         before: request.before.map(|id| id.parse()).transpose()?,
         version: request.version,
         request: request.request,
@@ -176,7 +176,7 @@ async fn compare(server: &Server, request: CompareRequest) -> Result<Shadowing, 
 
 /// Formats tensors, truncating each to `letters` characters.
 fn tensors(all: &[Value], letters: usize) -> String {
-    let one = |tensor: &Value| {
+    let describe = |tensor: &Value| {
         let data = tensor["data"].to_string();
         let cut = if data.chars().count() > letters {
             "..."
@@ -188,14 +188,14 @@ fn tensors(all: &[Value], letters: usize) -> String {
             tensor["name"].as_str().unwrap_or_default()
         )
     };
-    Vec::from_iter(all.iter().map(one)).join(" ")
+    Vec::from_iter(all.iter().map(describe)).join(" ")
 }
 
-fn version(one: &Prediction) -> String {
+fn version(prediction: &Prediction) -> String {
     format!(
         "version {}{}",
-        one.version,
-        if one.shadow_of.is_some() {
+        prediction.version,
+        if prediction.shadow_of.is_some() {
             " (shadow)"
         } else {
             ""
@@ -204,32 +204,35 @@ fn version(one: &Prediction) -> String {
 }
 
 fn listed(logged: &Logged) -> String {
-    let line = |one: &Prediction| {
+    let line = |prediction: &Prediction| {
         format!(
             "{}\t{}\t{}\t{:?}\t{}\n",
-            one.id,
-            one.time,
-            version(one),
-            one.request,
-            tensors(&one.outputs, 40)
+            prediction.id,
+            prediction.time,
+            version(prediction),
+            prediction.request,
+            tensors(&prediction.outputs, 40)
         )
     };
     logged.items.iter().map(line).collect()
 }
 
-fn whole(one: &Prediction) -> String {
+fn details(prediction: &Prediction) -> String {
     show::lines(&[
-        ("made", format!("{} by {}", one.time, version(one))),
-        ("request", format!("{:?}", one.request)),
-        ("inputs", tensors(&one.inputs, 2_000)),
-        ("outputs", tensors(&one.outputs, 2_000)),
+        (
+            "made",
+            format!("{} by {}", prediction.time, version(prediction)),
+        ),
+        ("request", format!("{:?}", prediction.request)),
+        ("inputs", tensors(&prediction.inputs, 2_000)),
+        ("outputs", tensors(&prediction.outputs, 2_000)),
     ])
 }
 
 fn agreement(outputs: &[OutputAgreement]) -> String {
     outputs
         .iter()
-        .map(|one| format!("{}\n", one.to_string().trim_end()))
+        .map(|output| format!("{}\n", output.to_string().trim_end()))
         .collect()
 }
 
@@ -251,7 +254,7 @@ operations! {
         show: listed;
 
     GetPrediction: PredictionName => Prediction, at "/v1/models/{name}/predictions/{prediction}", by on_server(get),
-        reading::<Self>("modelsPrediction", "Show the inputs and outputs of a prediction").verb("prediction", &[]), show: whole;
+        reading::<Self>("modelsPrediction", "Show the inputs and outputs of a prediction").verb("prediction", &[]), show: details;
 
     Repeat: RepeatRequest => Repeated, at "/v1/models/{name}/predictions/{prediction}/repeat", by on_server(repeat),
         reading::<Self>("modelsRepeat", "Rerun a prediction and compare the outputs").verb("repeat", &[]), show: repeated,

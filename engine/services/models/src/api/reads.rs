@@ -3,7 +3,7 @@
 use super::{Named, OF_READS, READS};
 use crate::{Model, Server, Version, VersionStats, names::no_model, server::resolve};
 use holdfast_api::{
-    Answer, Carrying, Consistency, Problem, RequestContext, Typed,
+    Consistency, HandlerFuture, Problem, RequestContext, Typed, TypedResponse,
     call::cut,
     operations,
     page::{ListRequest, Page, PageRequest, Position},
@@ -20,19 +20,19 @@ const PAGE: usize = 200;
 
 /// Describes a read operation.
 pub(super) const fn reading<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
-    Operation::read::<T>(id, READS, summary, "The requested resource.").refusing(OF_READS)
+    Operation::read::<T>(id, READS, summary, "The requested resource.").with_errors(OF_READS)
 }
 
 /// Turns a function of the model server into a handler.
-pub(super) fn on_server<'a, Q: Send + 'a, R, T: Into<Answer<R>>, F>(
+pub(super) fn on_server<'a, Q: Send + 'a, R, T: Into<TypedResponse<R>>, F>(
     run: impl FnOnce(&'a Server, Q) -> F + Send + 'a,
-) -> impl FnOnce(RequestContext<'a>, Q) -> Carrying<'a, R>
+) -> impl FnOnce(RequestContext<'a>, Q) -> HandlerFuture<'a, R>
 where
     F: Future<Output = Result<T, Problem>> + Send,
 {
-    |asked, request| {
+    |context, request| {
         Box::pin(async move {
-            let server: &Server = Server::of(asked.parts)?;
+            let server: &Server = Server::of(context.parts)?;
             Ok(run(server, request).await?.into())
         })
     }
@@ -80,10 +80,10 @@ impl Position for After {
 }
 
 async fn list(
-    asked: holdfast_api::RequestContext<'_>,
+    context: holdfast_api::RequestContext<'_>,
     request: ListRequest,
-) -> Result<Answer<Page<Model>>, Problem> {
-    let server = Server::of(asked.parts)?;
+) -> Result<TypedResponse<Page<Model>>, Problem> {
+    let server = Server::of(context.parts)?;
     let PageRequest { limit, from } = request.page::<After>(PAGE)?;
     let after = from.map(|after| after.0).unwrap_or_default();
     let read = server.store().read(request.consistency, move |reader| {
@@ -91,8 +91,8 @@ async fn list(
     });
     let mut models = read.await?;
     let next = cut(&mut models, limit, |last| After(last.name.clone()));
-    models.retain(|model| asked.check_name(&model.name).is_ok());
-    Ok(Page::answer((models, next)))
+    models.retain(|model| context.check_name(&model.name).is_ok());
+    Ok(Page::response((models, next)))
 }
 
 fn line(model: &Model) -> String {
@@ -151,13 +151,13 @@ fn shown(Shown { model, versions }: &Shown) -> String {
     ]);
     let main = versions
         .iter()
-        .find(|one| Some(one.number) == model.live)
+        .find(|version| Some(version.number) == model.live)
         .or(versions.first());
     text += &main.map(Version::text).unwrap_or_default();
-    for one in versions {
+    for version in versions {
         let (file, sample) = (
-            &one.file,
-            if one.sample.is_some() {
+            &version.file,
+            if version.sample.is_some() {
                 ", with a sample"
             } else {
                 ""
@@ -165,12 +165,12 @@ fn shown(Shown { model, versions }: &Shown) -> String {
         );
         text += &format!(
             "version {}\t{}\t{}\t{:.12}, {}, {}{sample}\n",
-            one.number,
-            model.roles(one.number).join(", "),
-            one.added,
+            version.number,
+            model.roles(version.number).join(", "),
+            version.added,
             file.sha256,
             format_bytes(file.bytes),
-            one.runtime
+            version.runtime
         );
     }
     text
@@ -178,11 +178,11 @@ fn shown(Shown { model, versions }: &Shown) -> String {
 
 async fn stats(server: &Server, Named { name }: Named) -> Result<StatsReply, Problem> {
     let Model { revision, live, .. } = server.cache.find(&name, |_| true).await?.model;
-    let all = server.cache.stats().into_iter().map(|(one, _)| one);
+    let all = server.cache.stats().into_iter().map(|(stats, _)| stats);
     Ok(StatsReply {
         revision,
         live,
-        versions: all.filter(|one| one.name == name).collect(),
+        versions: all.filter(|stats| stats.name == name).collect(),
     })
 }
 
@@ -202,13 +202,13 @@ fn category_lines(categories: &Categories) -> String {
 }
 
 fn counted(reply: &StatsReply) -> String {
-    let lines = reply.versions.iter().map(|one| {
-        let mean = format_duration(Duration::from_nanos(one.answer_nanos / one.answered.max(1)));
-        let drifted = one.drifted.map(|count| format!("; {count} drifted")).unwrap_or_default();
+    let lines = reply.versions.iter().map(|stats| {
+        let mean = format_duration(Duration::from_nanos(stats.answer_nanos / stats.answered.max(1)));
+        let drifted = stats.drifted.map(|count| format!("; {count} drifted")).unwrap_or_default();
         format!(
             "version {}: {} served in {mean} on average, with {} rows in {} runs; {} invalid, {} overloaded, {} timed \
              out, {} unavailable, {} not logged, {} queued{drifted}\n",
-            one.version, one.answered, one.rows, one.runs, one.invalid, one.overloaded, one.late, one.unavailable, one.unlogged, one.waiting
+            stats.version, stats.answered, stats.rows, stats.runs, stats.invalid, stats.overloaded, stats.late, stats.unavailable, stats.unlogged, stats.waiting
         )
     });
     let live = reply

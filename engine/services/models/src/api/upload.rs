@@ -8,8 +8,8 @@ use holdfast_api::{
     call::{decode, json_reply, note_replay},
     percent_encode,
     table::{
-        Access, BodyLimit, Call, Content, Effect, Head, Kind, Operation, Parameter, Path, Place,
-        Reply, RequestBody,
+        Access, BodyLimit, Call, Content, Effect, Head, Kind, Operation, Parameter,
+        ParameterLocation, Path, Reply, RequestBody,
     },
 };
 use holdfast_inference::rest::read_examples;
@@ -46,7 +46,7 @@ pub(super) const PATHS: &[Path] = &[Path {
     label: "models",
     parameters: &[Parameter {
         name: "name",
-        place: Place::Path,
+        place: ParameterLocation::Path,
         kind: Kind::Text,
         about: "The model name. The model is created with its first version.",
     }],
@@ -145,11 +145,11 @@ fn unpack(json: &[u8]) -> Result<Upload, Problem> {
         sample,
         columns,
     } = decode(json)?;
-    let examples = |what: &str, json: Option<Box<RawValue>>| -> Result<Examples, Problem> {
+    let examples = |label: &str, json: Option<Box<RawValue>>| -> Result<Examples, Problem> {
         let read = json
             .map(|json| read_examples(json.get().as_bytes()))
             .transpose();
-        read.map_err(|malformed| Problem::bad_request(format!("{what}: {malformed}")))
+        read.map_err(|malformed| Problem::bad_request(format!("{label}: {malformed}")))
     };
     let file = BASE64
         .decode(onnx.replace(['\r', '\n'], ""))
@@ -168,20 +168,20 @@ async fn add(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         Server::of(call.parts)?,
         Query::parse(call.head.uri.query())?,
     );
-    let (place, runtime, tolerance) = (
+    let (placement, runtime, tolerance) = (
         placing(&mut query)?,
         query.text("runtime")?,
         number(&mut query, "tolerance")?,
     );
     query.finish()?;
     let media_type = call.head.headers.get(header::CONTENT_TYPE);
-    let says_json =
+    let declares_json =
         media_type.is_some_and(|value| value.as_bytes().starts_with(b"application/json"));
-    let most = server.section.file_bytes;
-    let limit = if says_json {
-        most / 3 * 4 + server.section.request_bytes
+    let max_bytes = server.section.file_bytes;
+    let limit = if declares_json {
+        max_bytes / 3 * 4 + server.section.request_bytes
     } else {
-        most
+        max_bytes
     };
     let bytes = body(&mut call, limit, "models.file_bytes").await?;
     // The file is parsed and loaded for a trial run.
@@ -192,7 +192,7 @@ async fn add(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     );
     // An ONNX file starts with the byte 8.
     let upload =
-        match says_json && bytes.first() != Some(&8) && !holdfast_boosters::is_native(&bytes) {
+        match declares_json && bytes.first() != Some(&8) && !holdfast_boosters::is_native(&bytes) {
             true => server.host.blocking(move |_| unpack(&bytes)).await?,
             false => Upload {
                 file: bytes,
@@ -208,7 +208,7 @@ async fn add(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
                 tolerance,
                 ..upload
             },
-            place,
+            placement,
             0,
         )
         .await?;

@@ -28,7 +28,7 @@ const STREAM_WINDOW: usize = 64;
 /// The maximum message size for calls that carry no tensor or file.
 const SMALL_BYTES: u64 = 64 << 10;
 
-type Answer = http::Response<Body>;
+type GrpcResponse = http::Response<Body>;
 
 /// The caller, whose scope may be limited to a prefix of model names. Probes have none.
 #[derive(Clone)]
@@ -55,7 +55,7 @@ pub fn with_grpc(services: GrpcServices, server: &Arc<Server>) -> GrpcServices {
         .fold(services, |services, (name, access)| {
             let server = server.clone();
             services.with_calls(name, access, move |request| {
-                Box::pin(answer(server.clone(), request))
+                Box::pin(handle(server.clone(), request))
             })
         })
 }
@@ -69,45 +69,55 @@ fn status(problem: Problem) -> Status {
 }
 
 /// Handles a unary call whose message is at most `bytes` long.
-async fn one<Q, A, W>(request: http::Request<Body>, bytes: u64, answer: impl Fn(Q) -> W) -> Answer
+async fn handle_unary<Q, A, W>(
+    request: http::Request<Body>,
+    bytes: u64,
+    handler: impl Fn(Q) -> W,
+) -> GrpcResponse
 where
     Q: Message + Default + 'static,
     A: Message + 'static,
     W: Future<Output = Result<A, Problem>>,
 {
-    let answer = |asked: Request<Q>| {
-        let answered = answer(asked.into_inner());
-        async { answered.await.map(Response::new).map_err(status) }
+    let handler = |message: Request<Q>| {
+        let response = handler(message.into_inner());
+        async { response.await.map(Response::new).map_err(status) }
     };
-    unary_up_to(bytes as usize, request, answer).await
+    unary_up_to(bytes as usize, request, handler).await
 }
 
-async fn answer(server: Arc<Server>, request: http::Request<Body>) -> Answer {
+async fn handle(server: Arc<Server>, request: http::Request<Body>) -> GrpcResponse {
     let (server, bytes) = (&server, server.section.request_bytes);
     let access = &ModelAccess(request.extensions().get().cloned());
     match request.uri().path().rsplit('/').next().unwrap_or_default() {
-        "ModelInfer" => one(request, bytes, |asked| infer(server, access, asked)).await,
+        "ModelInfer" => {
+            handle_unary(request, bytes, |message| infer(server, access, message)).await
+        }
         "ModelStreamInfer" => {
-            duplex_up_to(bytes as usize, request, |asked| {
-                stream(server, access.clone(), asked)
+            duplex_up_to(bytes as usize, request, |message| {
+                stream(server, access.clone(), message)
             })
             .await
         }
         "RepositoryModelLoad" | "RepositoryModelUnload" => Box::pin(change(server, request)).await,
-        _ => Box::pin(ask(server, access, request)).await,
+        _ => Box::pin(handle_query(server, access, request)).await,
     }
 }
 
-async fn ask(server: &Server, access: &ModelAccess, request: http::Request<Body>) -> Answer {
+async fn handle_query(
+    server: &Server,
+    access: &ModelAccess,
+    request: http::Request<Body>,
+) -> GrpcResponse {
     match request.uri().path().rsplit('/').next().unwrap_or_default() {
         "ServerLive" => {
-            one(request, SMALL_BYTES, |_: ServerLiveRequest| async {
+            handle_unary(request, SMALL_BYTES, |_: ServerLiveRequest| async {
                 Ok(ServerLiveResponse { live: true })
             })
             .await
         }
         "ServerReady" => {
-            one(request, SMALL_BYTES, |_: ServerReadyRequest| async {
+            handle_unary(request, SMALL_BYTES, |_: ServerReadyRequest| async {
                 Ok(ServerReadyResponse {
                     ready: server.readiness().await.is_ok(),
                 })
@@ -115,55 +125,60 @@ async fn ask(server: &Server, access: &ModelAccess, request: http::Request<Body>
             .await
         }
         "ServerMetadata" => {
-            one(request, SMALL_BYTES, |_: ServerMetadataRequest| async {
+            handle_unary(request, SMALL_BYTES, |_: ServerMetadataRequest| async {
                 Ok(server_metadata())
             })
             .await
         }
         "ModelReady" => {
-            let answer = |asked: ModelReadyRequest| async move {
-                access.check(&asked.name)?;
+            let handler = |message: ModelReadyRequest| async move {
+                access.check(&message.name)?;
                 Ok(ModelReadyResponse {
-                    ready: server.describe(&asked.name, &asked.version).await.is_ok(),
+                    ready: server
+                        .describe(&message.name, &message.version)
+                        .await
+                        .is_ok(),
                 })
             };
-            one(request, SMALL_BYTES, answer).await
+            handle_unary(request, SMALL_BYTES, handler).await
         }
         "ModelMetadata" => {
-            let answer = |asked: ModelMetadataRequest| async move {
-                access.check(&asked.name)?;
+            let handler = |message: ModelMetadataRequest| async move {
+                access.check(&message.name)?;
                 Ok(server
-                    .describe(&asked.name, &asked.version)
+                    .describe(&message.name, &message.version)
                     .await?
                     .metadata())
             };
-            one(request, SMALL_BYTES, answer).await
+            handle_unary(request, SMALL_BYTES, handler).await
         }
         "ModelConfig" => {
-            let answer = |asked: ModelConfigRequest| async move {
-                access.check(&asked.name)?;
-                Ok(config(&server.describe(&asked.name, &asked.version).await?))
+            let handler = |message: ModelConfigRequest| async move {
+                access.check(&message.name)?;
+                Ok(config(
+                    &server.describe(&message.name, &message.version).await?,
+                ))
             };
-            one(request, SMALL_BYTES, answer).await
+            handle_unary(request, SMALL_BYTES, handler).await
         }
         "ModelStatistics" => {
-            let answer = |asked: ModelStatisticsRequest| async move {
-                access.check(&asked.name)?;
+            let handler = |message: ModelStatisticsRequest| async move {
+                access.check(&message.name)?;
                 Ok(ModelStatisticsResponse {
-                    model_stats: server.statistics(&asked.name, &asked.version).await?,
+                    model_stats: server.statistics(&message.name, &message.version).await?,
                 })
             };
-            one(request, SMALL_BYTES, answer).await
+            handle_unary(request, SMALL_BYTES, handler).await
         }
         "RepositoryIndex" => {
-            let answer = |asked: RepositoryIndexRequest| async move {
+            let handler = |message: RepositoryIndexRequest| async move {
                 access.check("")?;
-                check_repository(&asked.repository_name)?;
+                check_repository(&message.repository_name)?;
                 Ok(RepositoryIndexResponse {
-                    models: server.index(asked.ready).await?,
+                    models: server.index(message.ready).await?,
                 })
             };
-            one(request, SMALL_BYTES, answer).await
+            handle_unary(request, SMALL_BYTES, handler).await
         }
         other => Status::unimplemented(format!("unknown method `{other:.100}`")).into_http(),
     }
@@ -213,12 +228,12 @@ fn config(described: &Described) -> ModelConfigResponse {
 async fn infer(
     server: &Arc<Server>,
     access: &ModelAccess,
-    asked: ModelInferRequest,
+    message: ModelInferRequest,
 ) -> Result<ModelInferResponse, Problem> {
-    access.check(&asked.model_name)?;
-    let (name, version) = (asked.model_name.clone(), asked.model_version.clone());
+    access.check(&message.model_name)?;
+    let (name, version) = (message.model_name.clone(), message.model_version.clone());
     let (_, _, request) =
-        read_request(asked).map_err(|malformed| server.unread(&name, &version, malformed))?;
+        read_request(message).map_err(|malformed| server.unread(&name, &version, malformed))?;
     Ok(write_reply(&server.infer(&name, &version, request).await?))
 }
 
@@ -226,13 +241,13 @@ async fn infer(
 fn stream(
     server: &Arc<Server>,
     access: ModelAccess,
-    mut asked: Streaming<ModelInferRequest>,
+    mut requests: Streaming<ModelInferRequest>,
 ) -> ReceiverStream<Result<ModelStreamInferResponse, Status>> {
     let ((replies, stream), (turns, mut waiting)) =
         (mpsc::channel(1), mpsc::channel(STREAM_WINDOW));
     let (own, mut closing) = (server.clone(), server.store().backend.listeners.closing());
     let read = async move {
-        while let Some(message) = asked.message().await.transpose() {
+        while let Some(message) = requests.message().await.transpose() {
             let ((reply, turn), is_broken, server) =
                 (oneshot::channel(), message.is_err(), own.clone());
             if turns.send(turn).await.is_err() {
@@ -287,10 +302,10 @@ fn stream(
 async fn streamed(
     server: &Arc<Server>,
     access: &ModelAccess,
-    asked: ModelInferRequest,
+    message: ModelInferRequest,
 ) -> ModelStreamInferResponse {
-    let id = asked.id.clone();
-    let (reply, error_message) = match infer(server, access, asked).await {
+    let id = message.id.clone();
+    let (reply, error_message) = match infer(server, access, message).await {
         Ok(reply) => (reply, String::new()),
         Err(problem) => (
             ModelInferResponse {
@@ -322,7 +337,7 @@ async fn caller(server: &Server, headers: &HeaderMap, operation: &str) -> Result
     })
 }
 
-async fn change(server: &Arc<Server>, request: http::Request<Body>) -> Answer {
+async fn change(server: &Arc<Server>, request: http::Request<Body>) -> GrpcResponse {
     let is_load = request.uri().path().ends_with("Load");
     let headers = request.headers().clone();
     let caller = match caller(
@@ -341,20 +356,20 @@ async fn change(server: &Arc<Server>, request: http::Request<Body>) -> Answer {
     };
     let caller = &caller;
     if !is_load {
-        let unload = |asked: RepositoryModelUnloadRequest| async move {
-            check_repository(&asked.repository_name)?;
-            check_unload(asked.parameters.keys())?;
+        let unload = |message: RepositoryModelUnloadRequest| async move {
+            check_repository(&message.repository_name)?;
+            check_unload(message.parameters.keys())?;
             server
-                .change(Some(caller.clone()), &asked.model_name, &Order::Unload)
+                .change(Some(caller.clone()), &message.model_name, &Order::Unload)
                 .await?;
             Ok(RepositoryModelUnloadResponse {})
         };
-        return one(request, SMALL_BYTES, unload).await;
+        return handle_unary(request, SMALL_BYTES, unload).await;
     }
-    let load = |asked: RepositoryModelLoadRequest| async move {
-        check_repository(&asked.repository_name)?;
+    let load = |message: RepositoryModelLoadRequest| async move {
+        check_repository(&message.repository_name)?;
         let (mut config, mut files) = (None, Vec::new());
-        for (key, parameter) in asked.parameters {
+        for (key, parameter) in message.parameters {
             match (key.strip_prefix("file:"), parameter.parameter_choice) {
                 (Some(path), Some(RepositoryChoice::Bytes(file))) => {
                     files.push((path.to_owned(), file.into()))
@@ -371,9 +386,14 @@ async fn change(server: &Arc<Server>, request: http::Request<Body>) -> Answer {
             }
         }
         server
-            .load(caller.clone(), &asked.model_name, config.as_deref(), files)
+            .load(
+                caller.clone(),
+                &message.model_name,
+                config.as_deref(),
+                files,
+            )
             .await?;
         Ok(RepositoryModelLoadResponse {})
     };
-    one(request, server.section.file_bytes + SMALL_BYTES, load).await
+    handle_unary(request, server.section.file_bytes + SMALL_BYTES, load).await
 }

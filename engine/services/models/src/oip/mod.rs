@@ -96,19 +96,22 @@ impl Described {
     }
 }
 
-fn statistics(one: VersionStats) -> ModelStatistics {
+fn statistics(stats: VersionStats) -> ModelStatistics {
     let time = |count, ns| Some(StatisticDuration { count, ns });
     ModelStatistics {
-        name: one.name,
-        version: one.version.to_string(),
-        last_inference: one.last_millis,
-        inference_count: one.rows,
-        execution_count: one.runs,
+        name: stats.name,
+        version: stats.version.to_string(),
+        last_inference: stats.last_millis,
+        inference_count: stats.rows,
+        execution_count: stats.runs,
         inference_stats: Some(InferStatistics {
-            success: time(one.answered, one.answer_nanos),
-            fail: time(one.invalid + one.overloaded + one.late + one.unavailable, 0),
-            queue: time(one.answered, one.queue_nanos),
-            compute_infer: time(one.answered, one.run_nanos),
+            success: time(stats.answered, stats.answer_nanos),
+            fail: time(
+                stats.invalid + stats.overloaded + stats.late + stats.unavailable,
+                0,
+            ),
+            queue: time(stats.answered, stats.queue_nanos),
+            compute_infer: time(stats.answered, stats.run_nanos),
         }),
     }
 }
@@ -166,12 +169,12 @@ impl Server {
             number = Some(self.describe(name, version).await?.version.number)
                 .filter(|_| !version.is_empty());
         }
-        let all = self.cache.stats().into_iter().map(|(one, _)| one);
-        let wanted = all.filter(|one| {
-            (name.is_empty() || one.name == name)
-                && number.is_none_or(|number| number == one.version)
+        let all = self.cache.stats().into_iter().map(|(stats, _)| stats);
+        let matching = all.filter(|stats| {
+            (name.is_empty() || stats.name == name)
+                && number.is_none_or(|number| number == stats.version)
         });
-        Ok(wanted.map(statistics).collect())
+        Ok(matching.map(statistics).collect())
     }
 
     async fn index(&self, only_ready: bool) -> Result<Vec<ModelIndex>, Problem> {
@@ -224,7 +227,7 @@ impl Server {
             let number = path
                 .split_once('/')
                 .filter(|(_, file)| file.ends_with(".onnx"));
-            let number = number.and_then(|(folder, _)| folder.parse::<u32>().ok()).ok_or_else(|| {
+            let number = number.and_then(|(directory, _)| directory.parse::<u32>().ok()).ok_or_else(|| {
                 Problem::bad_request(format!("file path `{path:.100}` must have the form `1/model.onnx`; a model is a single ONNX file"))
             })?;
             numbered.push((u64::from(number), file));
@@ -235,7 +238,7 @@ impl Server {
                 .await?;
         }
         for (number, file) in numbered {
-            let (upload, place) = (
+            let (upload, placement) = (
                 Upload {
                     file,
                     ..Upload::default()
@@ -245,7 +248,7 @@ impl Server {
                     ..Placing::default()
                 },
             );
-            self.add(caller.clone(), name, upload, place, number)
+            self.add(caller.clone(), name, upload, placement, number)
                 .await?;
         }
         if let Some(retuning) = retuning {

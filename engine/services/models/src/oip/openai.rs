@@ -1,6 +1,6 @@
 //! OpenAI's `/v1/embeddings`.
 
-use super::rest::{Answer, LARGE_BYTES, TENSOR_FACTOR};
+use super::rest::{LARGE_BYTES, RestResult, TENSOR_FACTOR};
 use crate::{
     Server,
     api::body,
@@ -109,7 +109,7 @@ fn reply(
     }
 }
 
-pub(super) async fn embeddings(mut call: Call<'_>) -> Answer {
+pub(super) async fn embeddings(mut call: Call<'_>) -> RestResult {
     let server = Server::of(call.parts)?;
     let bytes = body(
         &mut call,

@@ -24,7 +24,7 @@ use http::{HeaderName, HeaderValue, Method, Response, header};
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Map, Value, json};
 
-pub(super) type Answer = Result<Response<ReplyBody>, Problem>;
+pub(super) type RestResult = Result<Response<ReplyBody>, Problem>;
 
 /// The memory for the input and output tensors and the response, per byte of a request.
 pub(super) const TENSOR_FACTOR: u64 = 16;
@@ -63,7 +63,7 @@ const fn operation(
     }
 }
 
-const ASKS: Access = Access::Scope(INFERS);
+const INFER_ACCESS: Access = Access::Scope(INFERS);
 const CHANGES: Access = Access::Scope(WRITES);
 
 /// Declares paths, each as a template, method, access, effect, operation id, and handler with extra arguments.
@@ -99,23 +99,23 @@ enum Names {
 }
 
 pub(crate) const PATHS: &[Path] = paths! {
-    "/v2" GET ASKS, Read "inferenceServer" server();
+    "/v2" GET INFER_ACCESS, Read "inferenceServer" server();
     "/v2/health/live" GET Access::Probe, Read "inferenceLive" live();
     "/v2/health/ready" GET Access::Probe, Read "inferenceReady" ready();
-    "/v2/models/stats" GET ASKS, Read "inferenceStats" stats(Names::Nothing);
-    "/v2/models/{name}" GET ASKS, Read "inferenceModel" metadata(Names::Model);
-    "/v2/models/{name}/ready" GET ASKS, Read "inferenceModelReady" model_ready(Names::Model);
-    "/v2/models/{name}/config" GET ASKS, Read "inferenceConfig" config(Names::Model);
-    "/v2/models/{name}/stats" GET ASKS, Read "inferenceStats" stats(Names::Model);
-    "/v2/models/{name}/infer" POST ASKS, Read "inferenceInfer" infer(Names::Model);
-    "/v2/models/{name}/versions/{version}" GET ASKS, Read "inferenceModel" metadata(Names::Version);
-    "/v2/models/{name}/versions/{version}/ready" GET ASKS, Read "inferenceModelReady" model_ready(Names::Version);
-    "/v2/models/{name}/versions/{version}/config" GET ASKS, Read "inferenceConfig" config(Names::Version);
-    "/v2/models/{name}/versions/{version}/stats" GET ASKS, Read "inferenceStats" stats(Names::Version);
-    "/v2/models/{name}/versions/{version}/infer" POST ASKS, Read "inferenceInfer" infer(Names::Version);
-    "/v1/models/{name}:predict" POST ASKS, Read "inferencePredict" predict();
-    "/v1/embeddings" POST ASKS, Read "inferenceEmbed" embeddings();
-    "/v2/repository/index" POST ASKS, Read "inferenceIndex" index();
+    "/v2/models/stats" GET INFER_ACCESS, Read "inferenceStats" stats(Names::Nothing);
+    "/v2/models/{name}" GET INFER_ACCESS, Read "inferenceModel" metadata(Names::Model);
+    "/v2/models/{name}/ready" GET INFER_ACCESS, Read "inferenceModelReady" model_ready(Names::Model);
+    "/v2/models/{name}/config" GET INFER_ACCESS, Read "inferenceConfig" config(Names::Model);
+    "/v2/models/{name}/stats" GET INFER_ACCESS, Read "inferenceStats" stats(Names::Model);
+    "/v2/models/{name}/infer" POST INFER_ACCESS, Read "inferenceInfer" infer(Names::Model);
+    "/v2/models/{name}/versions/{version}" GET INFER_ACCESS, Read "inferenceModel" metadata(Names::Version);
+    "/v2/models/{name}/versions/{version}/ready" GET INFER_ACCESS, Read "inferenceModelReady" model_ready(Names::Version);
+    "/v2/models/{name}/versions/{version}/config" GET INFER_ACCESS, Read "inferenceConfig" config(Names::Version);
+    "/v2/models/{name}/versions/{version}/stats" GET INFER_ACCESS, Read "inferenceStats" stats(Names::Version);
+    "/v2/models/{name}/versions/{version}/infer" POST INFER_ACCESS, Read "inferenceInfer" infer(Names::Version);
+    "/v1/models/{name}:predict" POST INFER_ACCESS, Read "inferencePredict" predict();
+    "/v1/embeddings" POST INFER_ACCESS, Read "inferenceEmbed" embeddings();
+    "/v2/repository/index" POST INFER_ACCESS, Read "inferenceIndex" index();
     "/v2/repository/models/{name}/load" POST CHANGES, Change "inferenceLoad" load();
     "/v2/repository/models/{name}/unload" POST CHANGES, Change "inferenceUnload" unload();
 };
@@ -136,34 +136,34 @@ impl Names {
     }
 }
 
-async fn server(_: Call<'_>) -> Answer {
+async fn server(_: Call<'_>) -> RestResult {
     let about = server_metadata();
     Ok(json_reply(
         &json!({"name": about.name, "version": about.version, "extensions": about.extensions}),
     ))
 }
 
-async fn live(_: Call<'_>) -> Answer {
+async fn live(_: Call<'_>) -> RestResult {
     Ok(json_reply(&json!({"live": true})))
 }
 
-async fn ready(call: Call<'_>) -> Answer {
+async fn ready(call: Call<'_>) -> RestResult {
     let readiness = Server::of(call.parts)?.readiness().await;
-    readiness.map_err(|why| Problem::new(ProblemKind::Unavailable, why))?;
+    readiness.map_err(|reason| Problem::new(ProblemKind::Unavailable, reason))?;
     Ok(json_reply(&json!({"ready": true})))
 }
 
-async fn model_ready(mut call: Call<'_>, names: Names) -> Answer {
+async fn model_ready(mut call: Call<'_>, names: Names) -> RestResult {
     let Described { model, .. } = names.describe(&mut call).await?;
     Ok(json_reply(&json!({"name": model.name, "ready": true})))
 }
 
-async fn metadata(mut call: Call<'_>, names: Names) -> Answer {
+async fn metadata(mut call: Call<'_>, names: Names) -> RestResult {
     let about = names.describe(&mut call).await?.metadata();
     let tensors = |all: Vec<TensorMetadata>| {
         Vec::from_iter(
             all.into_iter()
-                .map(|one| json!({"name": one.name, "datatype": one.datatype, "shape": one.shape})),
+                .map(|tensor| json!({"name": tensor.name, "datatype": tensor.datatype, "shape": tensor.shape})),
         )
     };
     Ok(json_reply(&json!({
@@ -172,7 +172,7 @@ async fn metadata(mut call: Call<'_>, names: Names) -> Answer {
     })))
 }
 
-async fn config(mut call: Call<'_>, names: Names) -> Answer {
+async fn config(mut call: Call<'_>, names: Names) -> RestResult {
     let described = names.describe(&mut call).await?;
     let tensor = |spec: &Spec| {
         let name = if spec.datatype == DataType::Bytes {
@@ -195,27 +195,27 @@ async fn config(mut call: Call<'_>, names: Names) -> Answer {
     Ok(json_reply(&config))
 }
 
-async fn stats(call: Call<'_>, names: Names) -> Answer {
+async fn stats(call: Call<'_>, names: Names) -> RestResult {
     let (name, version) = names.of(&call);
     call.check_name(&name)?;
     let time = |time: Option<StatisticDuration>| {
         time.map(|time| json!({"count": time.count, "ns": time.ns}))
     };
-    let one = |one: ModelStatistics| {
-        let times = one.inference_stats.unwrap_or_default();
+    let entry = |entry: ModelStatistics| {
+        let times = entry.inference_stats.unwrap_or_default();
         json!({
-            "name": one.name, "version": one.version, "last_inference": one.last_inference,
-            "inference_count": one.inference_count, "execution_count": one.execution_count,
+            "name": entry.name, "version": entry.version, "last_inference": entry.last_inference,
+            "inference_count": entry.inference_count, "execution_count": entry.execution_count,
             "inference_stats": {"success": time(times.success), "fail": time(times.fail), "queue": time(times.queue), "compute_infer": time(times.compute_infer)},
         })
     };
     let all = Server::of(call.parts)?.statistics(&name, &version).await?;
     Ok(json_reply(
-        &json!({"model_stats": Vec::from_iter(all.into_iter().map(one))}),
+        &json!({"model_stats": Vec::from_iter(all.into_iter().map(entry))}),
     ))
 }
 
-async fn infer(mut call: Call<'_>, names: Names) -> Answer {
+async fn infer(mut call: Call<'_>, names: Names) -> RestResult {
     let (server, (name, version)) = (Server::of(call.parts)?, names.of(&call));
     let length = call.head.headers.get(HEADER_LENGTH).map(|value| {
         let length = value
@@ -252,7 +252,7 @@ async fn infer(mut call: Call<'_>, names: Names) -> Answer {
     let written = match reply
         .outputs
         .iter()
-        .map(|one| one.tensor.data().len())
+        .map(|output| output.tensor.data().len())
         .sum::<usize>()
         < LARGE_BYTES / 16
     {
@@ -272,7 +272,7 @@ async fn infer(mut call: Call<'_>, names: Names) -> Answer {
 }
 
 /// Serves KServe's V1 protocol, which has rows instead of tensors.
-async fn predict(mut call: Call<'_>) -> Answer {
+async fn predict(mut call: Call<'_>) -> RestResult {
     let (server, (name, version)) = (Server::of(call.parts)?, Names::Model.of(&call));
     let bytes = body(
         &mut call,
@@ -315,7 +315,7 @@ async fn optional_body<T: Default + DeserializeOwned>(
     }
 }
 
-async fn index(mut call: Call<'_>) -> Answer {
+async fn index(mut call: Call<'_>) -> RestResult {
     call.check_name("")?;
     let server = Server::of(call.parts)?;
     let options: IndexOptions = optional_body(
@@ -325,7 +325,7 @@ async fn index(mut call: Call<'_>) -> Answer {
     )
     .await?;
     let all = server.index(options.ready).await?.into_iter();
-    Ok(json_reply(&Vec::from_iter(all.map(|one| json!({"name": one.name, "version": one.version, "state": one.state, "reason": one.reason})))))
+    Ok(json_reply(&Vec::from_iter(all.map(|model| json!({"name": model.name, "version": model.version, "state": model.state, "reason": model.reason})))))
 }
 
 /// Returns the caller without an idempotency key: a load may be several commands, and is already idempotent.
@@ -337,7 +337,7 @@ fn caller(call: &Call<'_>) -> Caller {
     }
 }
 
-async fn load(mut call: Call<'_>) -> Answer {
+async fn load(mut call: Call<'_>) -> RestResult {
     let (server, (name, _)) = (Server::of(call.parts)?, Names::Model.of(&call));
     let Options { mut parameters } = optional_body(
         &mut call,
@@ -365,7 +365,7 @@ async fn load(mut call: Call<'_>) -> Answer {
     Ok(Response::new(ReplyBody::Full(None)))
 }
 
-async fn unload(mut call: Call<'_>) -> Answer {
+async fn unload(mut call: Call<'_>) -> RestResult {
     let server = Server::of(call.parts)?;
     let (name, _) = Names::Model.of(&call);
     let Options { parameters } = optional_body(

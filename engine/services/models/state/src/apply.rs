@@ -227,7 +227,7 @@ impl Service for Models {
                 let order = serde_json::from_str(&order);
                 let order = order.map_err(|_| Fault::Refused(RegistryError::Unknown))?;
                 change.concerns(format!("models/{name}"));
-                return Ok(text(&self.carry_out(change, name, order)?));
+                return Ok(text(&self.execute(change, name, order)?));
             }
         }
         Ok(String::new())
@@ -251,7 +251,7 @@ impl Models {
         trim(change, name, model.tuning.log_bytes)
     }
 
-    fn carry_out(&self, change: &Change<'_>, name: String, order: Order) -> Applied<Changed> {
+    fn execute(&self, change: &Change<'_>, name: String, order: Order) -> Applied<Changed> {
         let model = Model::find(**change, &name)?.unwrap_or(Model {
             name,
             ..Model::default()
@@ -268,12 +268,18 @@ impl Models {
             None,
         );
         let done = match order {
-            Order::Publish { version, place } => {
-                let (version, done) = edit.publish(version, place)?;
+            Order::Publish {
+                version,
+                place: placement,
+            } => {
+                let (version, done) = edit.publish(version, placement)?;
                 added = Some(version);
                 done
             }
-            Order::Place { version, place } => edit.place(&edit.version(&version)?, place)?,
+            Order::Place {
+                version,
+                place: placement,
+            } => edit.assign_role(&edit.version(&version)?, placement)?,
             Order::Alias { alias, version } => edit.alias(alias, version)?,
             Order::Rollback => edit.roll_back()?,
             Order::Tune(tuning) => edit.tune(tuning)?,
@@ -321,7 +327,7 @@ struct Edit<'a, 'b> {
 impl Edit<'_, '_> {
     fn version(&self, named: &str) -> Applied<Version> {
         let number = self.model.resolve(named);
-        let number = number.map_err(|why| Fault::Refused(RegistryError::Missing(why)))?;
+        let number = number.map_err(|reason| Fault::Refused(RegistryError::Missing(reason)))?;
         let version = Version::find(**self.change, &self.model.name, number)?;
         Ok(version.expect("a model lists only versions that it has"))
     }
@@ -336,19 +342,19 @@ impl Edit<'_, '_> {
         }
     }
 
-    fn publish(&mut self, mut version: Version, place: Placing) -> Applied<(Version, String)> {
+    fn publish(&mut self, mut version: Version, placement: Placing) -> Applied<(Version, String)> {
         let (change, name) = (self.change, self.model.name.clone());
-        let what = |one: &Version| {
+        let identity = |candidate: &Version| {
             (
-                one.file.clone(),
-                one.runtime.clone(),
-                one.sample.clone(),
-                one.columns.clone(),
+                candidate.file.clone(),
+                candidate.runtime.clone(),
+                candidate.sample.clone(),
+                candidate.columns.clone(),
             )
         };
         let mut known = Version::all(**change, &name)?.into_iter();
-        if let Some(known) = known.find(|known| what(known) == what(&version)) {
-            let placed = self.place(&known, place)?;
+        if let Some(known) = known.find(|known| identity(known) == identity(&version)) {
+            let placed = self.assign_role(&known, placement)?;
             return Ok((known, format!("the file was there already; {placed}")));
         }
         let sql = "SELECT count(DISTINCT name) FROM model_versions";
@@ -388,27 +394,27 @@ impl Edit<'_, '_> {
             "DELETE FROM model_blobs WHERE hash NOT IN (SELECT file FROM model_versions UNION SELECT sample FROM model_versions) AND stored < ?1",
             [seconds(change) - ORPHAN_SECONDS],
         )?;
-        let placed = self.place(&version, place)?;
+        let placed = self.assign_role(&version, placement)?;
         Ok((version, placed))
     }
 
-    fn place(&mut self, version: &Version, place: Placing) -> Applied<String> {
-        let (number, percent) = (version.number, place.percent);
+    fn assign_role(&mut self, version: &Version, placement: Placing) -> Applied<String> {
+        let (number, percent) = (version.number, placement.percent);
         let live = self.model.live.map(|_| self.version("live")).transpose()?;
         let broken = live.as_ref().and_then(|live| live.break_by(version));
-        let (role, share) = match (place.role, broken) {
+        let (role, share) = match (placement.role, broken) {
             (Role::None, _) => {
                 return Ok(format!("version {number} answers requests that name it"));
             }
-            (Role::Live, Some(why)) if !place.is_forced => {
+            (Role::Live, Some(reason)) if !placement.is_forced => {
                 return conflict(format!(
-                    "this version is incompatible with clients of the live version: {why}. Use --force to make it live anyway"
+                    "this version is incompatible with clients of the live version: {reason}. Use --force to make it live anyway"
                 ));
             }
             (Role::Live, _) => return self.go_live(version),
-            (_, Some(why)) => {
+            (_, Some(reason)) => {
                 return conflict(format!(
-                    "this version cannot serve the live version's requests: {why}"
+                    "this version cannot serve the live version's requests: {reason}"
                 ));
             }
             (Role::Canary, None) => ("canary", &mut self.model.canary),

@@ -188,10 +188,10 @@ impl Model {
 
     /// Reads models in name order.
     #[doc(hidden)]
-    pub fn after(reader: Reader<'_>, name: &str, most: usize) -> Result<Vec<Model>, SqlError> {
+    pub fn after(reader: Reader<'_>, name: &str, limit: usize) -> Result<Vec<Model>, SqlError> {
         reader.all(
             "SELECT record FROM models WHERE name > ?1 AND name IN (SELECT name FROM model_versions) ORDER BY name LIMIT ?2",
-            params![name, most as i64],
+            params![name, limit as i64],
             json,
         )
     }
@@ -239,7 +239,7 @@ impl Model {
             _ => number(version).or_else(|| self.aliases.get(version).copied()),
         };
         found
-            .filter(|one| self.versions.contains(one))
+            .filter(|number| self.versions.contains(number))
             .ok_or_else(|| {
                 let newest = self.versions.iter().rev().take(20).map(u64::to_string);
                 let known: Vec<String> = newest.chain(self.aliases.keys().cloned()).collect();
@@ -268,7 +268,7 @@ impl Version {
     pub(crate) fn break_by(&self, next: &Version) -> Option<String> {
         let (old, new) = (&self.signature, &next.signature);
         let list = |specs: &[Spec]| Vec::from_iter(specs.iter().map(Spec::to_string)).join(", ");
-        let is_kept = |spec: &Spec, among: &[Spec]| {
+        let is_preserved = |spec: &Spec, among: &[Spec]| {
             let sizes = |spec: &Spec| Vec::from_iter(spec.shape.iter().flatten().skip(1).copied());
             let mut same = among.iter().filter(|other| other.name == spec.name);
             same.any(|other| {
@@ -278,12 +278,19 @@ impl Version {
         };
         let number = self.number;
         if old.inputs.len() != new.inputs.len()
-            || !old.inputs.iter().all(|one| is_kept(one, &new.inputs))
+            || !old
+                .inputs
+                .iter()
+                .all(|spec| is_preserved(spec, &new.inputs))
         {
             let (new, old) = (list(&new.inputs), list(&old.inputs));
             return Some(format!("it takes {new}, but version {number} takes {old}"));
         }
-        if let Some(lost) = old.outputs.iter().find(|one| !is_kept(one, &new.outputs)) {
+        if let Some(lost) = old
+            .outputs
+            .iter()
+            .find(|spec| !is_preserved(spec, &new.outputs))
+        {
             let new = list(&new.outputs);
             return Some(format!(
                 "it returns {new}, without the output {lost} that version {number} returns"

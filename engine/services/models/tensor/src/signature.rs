@@ -51,9 +51,9 @@ impl fmt::Display for Spec {
 impl Spec {
     /// Whether `shape` matches the declared shape.
     pub fn fits(&self, shape: &[usize]) -> bool {
-        self.shape.as_ref().is_none_or(|wanted| {
-            let mut sizes = wanted.iter().zip(shape);
-            wanted.len() == shape.len() && sizes.all(|(&a, &b)| a < 0 || a as usize == b)
+        self.shape.as_ref().is_none_or(|expected| {
+            let mut sizes = expected.iter().zip(shape);
+            expected.len() == shape.len() && sizes.all(|(&a, &b)| a < 0 || a as usize == b)
         })
     }
 
@@ -87,24 +87,24 @@ fn list(specs: &[Spec]) -> String {
 
 impl Signature {
     /// Checks names, types and shapes, and puts the tensors in the order of the inputs.
-    pub fn arrange(&self, given: Vec<Named>) -> Result<Vec<Tensor>, Mismatch> {
-        let refuse = |what: String| {
+    pub fn arrange(&self, provided: Vec<Named>) -> Result<Vec<Tensor>, Mismatch> {
+        let mismatch = |detail: String| {
             let expected = list(&self.inputs);
-            Mismatch(format!("{what}; the model expects {expected}"))
+            Mismatch(format!("{detail}; the model expects {expected}"))
         };
-        let mut places: Vec<Option<Tensor>> = vec![None; self.inputs.len()];
-        for (name, tensor) in given {
+        let mut slots: Vec<Option<Tensor>> = vec![None; self.inputs.len()];
+        for (name, tensor) in provided {
             let Some(at) = self.inputs.iter().position(|spec| spec.name == name) else {
-                return Err(refuse(format!("unknown input `{name}`")));
+                return Err(mismatch(format!("unknown input `{name}`")));
             };
             self.inputs[at].check(&tensor)?;
-            if places[at].replace(tensor).is_some() {
-                return Err(refuse(format!("input `{name}` is specified twice")));
+            if slots[at].replace(tensor).is_some() {
+                return Err(mismatch(format!("input `{name}` is specified twice")));
             }
         }
-        let missing = |spec: &Spec| refuse(format!("input `{}` is missing", spec.name));
-        let places = places.into_iter().zip(&self.inputs);
-        places
+        let missing = |spec: &Spec| mismatch(format!("input `{}` is missing", spec.name));
+        let slots = slots.into_iter().zip(&self.inputs);
+        slots
             .map(|(tensor, spec)| tensor.ok_or_else(|| missing(spec)))
             .collect()
     }
@@ -113,9 +113,9 @@ impl Signature {
     pub fn output(&self, name: &str) -> Result<usize, Mismatch> {
         let at = self.outputs.iter().position(|spec| spec.name == name);
         at.ok_or_else(|| {
-            let given = list(&self.outputs);
+            let available = list(&self.outputs);
             Mismatch(format!(
-                "unknown output `{name}`; the model returns {given}"
+                "unknown output `{name}`; the model returns {available}"
             ))
         })
     }
@@ -131,24 +131,24 @@ mod tests {
         let spec =
             r#"{"inputs": [{"name": "x", "datatype": "FP32", "shape": [-1, 2]}], "outputs": []}"#;
         let signature: Signature = serde_json::from_str(spec).unwrap();
-        let given = |name: &str, shape: &[usize], data: Data| {
+        let input = |name: &str, shape: &[usize], data: Data| {
             (name.to_owned(), Tensor::new(shape.to_vec(), data).unwrap())
         };
-        let right = given("x", &[1, 2], Data::F32(vec![1.0, 2.0]));
+        let right = input("x", &[1, 2], Data::F32(vec![1.0, 2.0]));
         assert!(signature.arrange(vec![right.clone()]).is_ok());
-        for (inputs, told) in [
+        for (inputs, expected) in [
             (vec![], "input `x` is missing"),
             (vec![right.clone(), right], "specified twice"),
             (
-                vec![given("y", &[], Data::F32(vec![1.0]))],
+                vec![input("y", &[], Data::F32(vec![1.0]))],
                 "unknown input `y`",
             ),
-            (vec![given("x", &[1], Data::F32(vec![1.0]))], "shape [1]"),
-            (vec![given("x", &[1, 2], Data::I64(vec![1, 2]))], "INT64"),
+            (vec![input("x", &[1], Data::F32(vec![1.0]))], "shape [1]"),
+            (vec![input("x", &[1, 2], Data::I64(vec![1, 2]))], "INT64"),
         ] {
-            let refused = signature.arrange(inputs).unwrap_err().0;
-            assert!(refused.contains(told), "{refused}");
-            assert!(refused.ends_with("expects `x` FP32 [-1, 2]"), "{refused}");
+            let error = signature.arrange(inputs).unwrap_err().0;
+            assert!(error.contains(expected), "{error}");
+            assert!(error.ends_with("expects `x` FP32 [-1, 2]"), "{error}");
         }
     }
 }

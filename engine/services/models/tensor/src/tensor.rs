@@ -87,7 +87,10 @@ datatypes! {
 impl DataType {
     /// Looks up a type by its protocol name.
     pub fn named(name: &str) -> Option<DataType> {
-        DataType::ALL.iter().copied().find(|one| one.name() == name)
+        DataType::ALL
+            .iter()
+            .copied()
+            .find(|datatype| datatype.name() == name)
     }
 
     /// Returns the size of an element in bytes, or `None` for strings.
@@ -116,13 +119,13 @@ impl fmt::Display for DataType {
 }
 
 fn put<T: Copy, const N: usize>(all: &[T], to: &mut Vec<u8>, bytes: impl Fn(T) -> [u8; N]) {
-    to.extend(all.iter().flat_map(|one| bytes(*one)));
+    to.extend(all.iter().flat_map(|value| bytes(*value)));
 }
 
 fn take<T, const N: usize>(raw: &[u8], value: impl Fn([u8; N]) -> T) -> Option<Vec<T>> {
-    let (whole, rest) = raw.as_chunks::<N>();
+    let (chunks, rest) = raw.as_chunks::<N>();
     rest.is_empty()
-        .then(|| whole.iter().map(|one| value(*one)).collect())
+        .then(|| chunks.iter().map(|chunk| value(*chunk)).collect())
 }
 
 fn texts(mut raw: &[u8]) -> Option<Vec<Vec<u8>>> {
@@ -177,7 +180,7 @@ impl Data {
     /// Appends the raw encoding: little-endian, with each string prefixed by its 32-bit length.
     pub fn write_raw(&self, to: &mut Vec<u8>) {
         match self {
-            Data::Bool(all) => put(all, to, |one| [u8::from(one)]),
+            Data::Bool(all) => put(all, to, |value| [u8::from(value)]),
             Data::U8(all) => to.extend_from_slice(all),
             Data::U16(all) | Data::F16(all) | Data::BF16(all) => put(all, to, u16::to_le_bytes),
             Data::U32(all) => put(all, to, u32::to_le_bytes),
@@ -208,7 +211,7 @@ impl Data {
     /// Decodes the raw encoding. Returns `None` if the last element is truncated.
     pub fn from_raw(datatype: DataType, raw: &[u8]) -> Option<Data> {
         Some(match datatype {
-            DataType::Bool => Data::Bool(take(raw, |[one]| one != 0)?),
+            DataType::Bool => Data::Bool(take(raw, |[byte]| byte != 0)?),
             DataType::U8 => Data::U8(raw.to_vec()),
             DataType::U16 => Data::U16(take(raw, u16::from_le_bytes)?),
             DataType::U32 => Data::U32(take(raw, u32::from_le_bytes)?),
@@ -366,10 +369,10 @@ mod tests {
 
     #[test]
     fn rows_are_joined_and_cut() {
-        let one = Tensor::new(vec![1, 2], Data::I64(vec![1, 2])).unwrap();
+        let first = Tensor::new(vec![1, 2], Data::I64(vec![1, 2])).unwrap();
         let two = Tensor::new(vec![2, 2], Data::I64(vec![3, 4, 5, 6])).unwrap();
-        let all = Tensor::join([&one, &two]).unwrap();
-        assert_eq!((all.slice(0..1), all.slice(1..3)), (one, two));
+        let all = Tensor::join([&first, &two]).unwrap();
+        assert_eq!((all.slice(0..1), all.slice(1..3)), (first, two));
         let wide = Tensor::new(vec![1, 3], Data::I64(vec![0; 3])).unwrap();
         assert_eq!(Tensor::join([&all, &wide]), None);
         assert!(Tensor::new(vec![0, usize::MAX, 2], Data::I64(vec![])).is_err());

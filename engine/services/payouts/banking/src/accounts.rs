@@ -30,7 +30,7 @@ const PATTERNS: [(&str, &str); 12] = [
 pub fn iban(text: &str) -> Result<String, String> {
     let iban = holdfast_money::iban(text)?;
     let (country, account) = (&iban[..2], &iban.as_bytes()[4..]);
-    let wrong = |cause: String| Err(format!("`{text}` is not a valid IBAN: {cause}"));
+    let invalid = |cause: String| Err(format!("`{text}` is not a valid IBAN: {cause}"));
     let pattern = PATTERNS.iter().find(|(_, all)| all.contains(country));
     let pattern = pattern.map_or("c", |(pattern, _)| pattern).as_bytes();
     for (at, c) in account.iter().enumerate() {
@@ -39,13 +39,13 @@ pub fn iban(text: &str) -> Result<String, String> {
             b'a' if c.is_ascii_digit() => "a letter",
             _ => continue,
         };
-        return wrong(format!(
+        return invalid(format!(
             "character {} of an IBAN from {country} must be {needed}",
             at + 5
         ));
     }
     if !fits_national_check(country, account) {
-        return wrong(format!(
+        return invalid(format!(
             "the national check digits for {country} do not match the account number"
         ));
     }

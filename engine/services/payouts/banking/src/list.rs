@@ -163,9 +163,9 @@ fn purpose(reader: &Reader, row: &Record) -> Purpose {
     let has_digit = |text: &str| text.contains(|c: char| c.is_ascii_digit());
     let is_total = |text: &str| Word::all_in(text).contains(&Word::Total);
     let amount = cell(row, reader.columns.amount);
-    let is_alone = row.filled().nth(1).is_none();
+    let is_only_cell = row.filled().nth(1).is_none();
     if texts(&[Iban, Account, Routing, BankCode]).any(has_digit) {
-        let is_note = is_alone
+        let is_note = is_only_cell
             && row
                 .filled()
                 .any(|text| text.split(' ').count() > 1 && text.contains(char::is_lowercase));
@@ -182,11 +182,13 @@ fn purpose(reader: &Reader, row: &Record) -> Purpose {
     }) {
         return match names.next() {
             Some(name)
-                if is_alone && name.contains(char::is_alphanumeric) && !name.contains(':') =>
+                if is_only_cell && name.contains(char::is_alphanumeric) && !name.contains(':') =>
             {
                 Purpose::Text
             }
-            Some(name) if !is_alone && !name.ends_with(':') && !is_total(name) => Purpose::Payment,
+            Some(name) if !is_only_cell && !name.ends_with(':') && !is_total(name) => {
+                Purpose::Payment
+            }
             _ => Purpose::Blank,
         };
     }
@@ -212,8 +214,8 @@ fn wrong_totals(reader: &Reader, rows: &[Row], totals: &[(&Record, usize)]) -> V
         }
         sums.into_values().collect::<Vec<_>>()
     };
-    let (whole, mut part, mut end) = (sums(rows), Vec::new(), 0);
-    let mixed = whole.iter().fold(Number::ZERO, |all, (currency, sum)| {
+    let (overall, mut part, mut end) = (sums(rows), Vec::new(), 0);
+    let mixed = overall.iter().fold(Number::ZERO, |all, (currency, sum)| {
         Number(all.0 + currency.major(*sum).0)
     });
     let check = |&(record, count): &(&Record, usize)| {
@@ -228,7 +230,7 @@ fn wrong_totals(reader: &Reader, rows: &[Row], totals: &[(&Record, usize)]) -> V
             currency.major(*sum) == total
                 && named.as_ref().is_none_or(|named| named.allows(*currency))
         };
-        if part.iter().chain(&whole).any(fits) || total == mixed {
+        if part.iter().chain(&overall).any(fits) || total == mixed {
             return None;
         }
         let shown = if part.is_empty()
@@ -236,7 +238,7 @@ fn wrong_totals(reader: &Reader, rows: &[Row], totals: &[(&Record, usize)]) -> V
                 .last()
                 .is_some_and(|(last, _)| last.number == record.number)
         {
-            &whole
+            &overall
         } else {
             &part
         };

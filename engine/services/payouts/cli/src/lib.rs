@@ -13,7 +13,7 @@ use holdfast_cli::{
 use holdfast_client::{Call, ClientError, Effect};
 use holdfast_host::Host;
 use holdfast_payouts::{
-    api::{ANSWER_PATH, FILES_PATH, FileName, GetFile, IMPORT_PATH, ImportReply, Take},
+    api::{FILES_PATH, FileName, GetFile, IMPORT_PATH, ImportReply, RESPONSE_PATH, Take},
     types::{Answer, FileState, Format},
 };
 use http::Method;
@@ -143,7 +143,7 @@ async fn read(files: &[PathBuf], host: &Host, connection: &Connection) -> Result
             host,
             connection,
             file,
-            ANSWER_PATH,
+            RESPONSE_PATH,
             &[("name", Some(&name))],
         )
         .await
@@ -153,11 +153,11 @@ async fn read(files: &[PathBuf], host: &Host, connection: &Connection) -> Result
                 unused += 1;
             }
             Err(failure) => return Err(failure),
-            Ok(answer) => {
-                unused += usize::from(!answer.faults.is_empty());
+            Ok(response) => {
+                unused += usize::from(!response.faults.is_empty());
                 match connection.json {
-                    true => print_json(&answer)?,
-                    false => io::stdout().write_all(answer.text().as_bytes())?,
+                    true => print_json(&response)?,
+                    false => io::stdout().write_all(response.text().as_bytes())?,
                 }
             }
         }

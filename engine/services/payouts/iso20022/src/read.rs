@@ -1,8 +1,8 @@
 //! Single-pass parser for messages of any version.
 
-mod answers;
 mod payments;
 mod report;
+mod responses;
 mod statements;
 mod values;
 mod xml;
@@ -11,7 +11,7 @@ pub use report::{AccountReport, Remittance, read_statements};
 
 use crate::{Body, Fault, Message};
 use holdfast_xml::decode_lenient;
-use xml::{Element, Fate};
+use xml::{Element, Retention};
 
 /// Maps the child element of `Document` to its message name. The oldest versions use the message name as the element
 /// name.
@@ -67,7 +67,7 @@ pub fn fields(bytes: &[u8]) -> Result<Vec<(String, String)>, Fault> {
                 fields.push((format!("{path}/@{name}"), value.to_owned()));
             }
         }
-        Ok(Fate::Drop)
+        Ok(Retention::Drop)
     })?;
     Ok(fields)
 }
@@ -82,7 +82,7 @@ fn message_name(element: Element) -> Option<&'static str> {
 trait Collector {
     /// Handles a closed element at most four levels below the message element. Drops repeatable elements once they are
     /// parsed.
-    fn visit(&mut self, element: Element, message: Element) -> Result<Fate, Fault>;
+    fn visit(&mut self, element: Element, message: Element) -> Result<Retention, Fault>;
 
     /// Validates the totals and returns the parsed body.
     fn finish(&mut self, message: Element) -> Result<Body, Fault>;
@@ -92,9 +92,9 @@ fn collector(name: &str) -> Box<dyn Collector> {
     match name {
         "pain.001" | "pacs.008" => Box::<payments::Payments>::default(),
         "pacs.004" => Box::<payments::Returns>::default(),
-        "pain.002" | "pacs.002" => Box::<answers::Statuses>::default(),
-        "camt.056" => Box::<answers::Recalls>::default(),
-        "camt.029" => Box::<answers::Resolutions>::default(),
+        "pain.002" | "pacs.002" => Box::<responses::Statuses>::default(),
+        "camt.056" => Box::<responses::Recalls>::default(),
+        "camt.029" => Box::<responses::Resolutions>::default(),
         _ => Box::<statements::Statements>::default(),
     }
 }
@@ -107,11 +107,13 @@ struct Reading {
 }
 
 impl Reading {
-    fn visit(&mut self, element: Element) -> Result<Fate, Fault> {
+    fn visit(&mut self, element: Element) -> Result<Retention, Fault> {
         if self.current.is_none() {
             let mut lineage = element.lineage();
-            let Some((root, name)) = lineage.find_map(|one| Some((one, message_name(one)?))) else {
-                return Ok(Fate::Keep);
+            let Some((root, name)) =
+                lineage.find_map(|ancestor| Some((ancestor, message_name(ancestor)?)))
+            else {
+                return Ok(Retention::Keep);
             };
             if self.message.is_some() {
                 return Err(root.fault("the file holds a second message"));
@@ -119,7 +121,7 @@ impl Reading {
             self.current = Some((root.depth(), name, collector(name)));
         }
         let Some((depth, name, collector)) = &mut self.current else {
-            return Ok(Fate::Keep);
+            return Ok(Retention::Keep);
         };
         match element.depth() - *depth {
             0 => {
@@ -130,13 +132,13 @@ impl Reading {
                     body: collector.finish(element)?,
                 });
                 self.current = None;
-                Ok(Fate::Drop)
+                Ok(Retention::Drop)
             }
             below @ 1..=4 => {
                 let message = (0..below).fold(element, |inner, _| inner.parent());
                 collector.visit(element, message)
             }
-            _ => Ok(Fate::Keep),
+            _ => Ok(Retention::Keep),
         }
     }
 }

@@ -102,7 +102,7 @@ fn notice(entry: &Entry, date: Option<Date>) -> Notice {
         let value = records.find_map(|record| fields.iter().find_map(|field| record.get(field)));
         value.unwrap_or_default().to_owned()
     };
-    let (trace, kind) = match entry.answers().last() {
+    let (trace, kind) = match entry.response_addenda().last() {
         Some(addenda) => (
             addenda.number("original_entry_trace_number"),
             kind(addenda, detail),

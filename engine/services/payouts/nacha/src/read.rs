@@ -52,14 +52,14 @@ impl File {
 
 impl Entry {
     /// Returns the addenda that mark the entry as a return or a notification of change.
-    pub(crate) fn answers(&self) -> impl Iterator<Item = &Record> {
+    pub(crate) fn response_addenda(&self) -> impl Iterator<Item = &Record> {
         self.addenda
             .iter()
             .filter(|addenda| matches!(addenda.text("addenda_type_code"), "98" | "99"))
     }
 
     pub(crate) fn is_forward(&self) -> bool {
-        self.answers().next().is_none()
+        self.response_addenda().next().is_none()
     }
 
     pub(crate) fn is_credit(&self) -> bool {

@@ -140,7 +140,7 @@ pub(crate) fn entry(header: &Record, entry: &Entry) -> Result<(), Fault> {
     if entry.is_forward() {
         forward(header.class(), entry)
     } else {
-        answer(entry)
+        check_response(entry)
     }
 }
 
@@ -154,7 +154,7 @@ fn forward(class: &str, entry: &Entry) -> Result<(), Fault> {
             "a return or a notification of change needs addenda of type 99 or 98",
         ));
     }
-    let (types, least, most) = match class {
+    let (types, min, max) = match class {
         "IAT" => (10..=18, 7, 14),
         "MTE" | "POS" | "SHR" => (2..=2, 0, 1),
         "ACK" | "CCD" | "CIE" | "DNE" | "PPD" | "WEB" => (5..=5, 0, 1),
@@ -162,10 +162,10 @@ fn forward(class: &str, entry: &Entry) -> Result<(), Fault> {
         _ => (0..=0, 0, 0),
     };
     let count = addenda.len() as u64;
-    if !(least..=most).contains(&count) {
+    if !(min..=max).contains(&count) {
         return Err(detail.fault(
             None,
-            format!("{class} entries must have {least} to {most} addenda, but it has {count}"),
+            format!("{class} entries must have {min} to {max} addenda, but it has {count}"),
         ));
     }
     if class == "CTX" {
@@ -173,7 +173,7 @@ fn forward(class: &str, entry: &Entry) -> Result<(), Fault> {
     }
     for (index, addenda) in (0..).zip(addenda) {
         let kind = addenda.digits("addenda_type_code")?;
-        if !types.contains(&kind) || index < least && kind != types.start() + index {
+        if !types.contains(&kind) || index < min && kind != types.start() + index {
             return Err(addenda.must(
                 "addenda_type_code",
                 format_args!("fit this place in {class} entries"),
@@ -192,9 +192,9 @@ fn forward(class: &str, entry: &Entry) -> Result<(), Fault> {
 }
 
 /// Checks the addenda of a return or a notification of change. A disputed return may carry its earlier stages.
-fn answer(entry: &Entry) -> Result<(), Fault> {
+fn check_response(entry: &Entry) -> Result<(), Fault> {
     let mut earlier: Option<&Record> = None;
-    for addenda in entry.answers() {
+    for addenda in entry.response_addenda() {
         let (letter, rule) = match addenda.text("addenda_type_code") {
             "98" => ('C', "be C and two digits"),
             _ => ('R', "be R and two digits"),

@@ -15,7 +15,7 @@ use crate::{
     view, worker,
 };
 use holdfast_api::{
-    Answer, Consistency, Problem, ProblemKind, RequestContext, operations,
+    Consistency, Problem, ProblemKind, RequestContext, TypedResponse, operations,
     page::{ListRequest, Page},
     show::columns,
     table::Reply,
@@ -79,9 +79,9 @@ pub struct DismissRequest {
 
 /// Reads one page. The query takes the cursor position and the limit, and must return the position as its first column.
 async fn rows<T: Send + 'static>(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     request: &ListRequest,
-    (sql, start, most): (&'static str, i64, usize),
+    (sql, start, max_rows): (&'static str, i64, usize),
     item: fn(&Row<'_>) -> Result<T, SqlError>,
 ) -> Result<(Vec<T>, Option<String>), Problem> {
     let read = move |tables: Reader<'_>, from: Option<AtRow>, limit| {
@@ -91,52 +91,52 @@ async fn rows<T: Send + 'static>(
             |row| Ok((row.get::<_, i64>(0)?, item(row)?)),
         )
     };
-    let (found, next) = asked
-        .list(request, most, read, |(place, _)| AtRow(*place))
+    let (found, next) = context
+        .list(request, max_rows, read, |(row_id, _)| AtRow(*row_id))
         .await?;
     Ok((found.into_iter().map(|(_, item)| item).collect(), next))
 }
 
 async fn files(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: ListRequest,
-) -> Result<Answer<Page<File>>, Problem> {
+) -> Result<TypedResponse<Page<File>>, Problem> {
     let sql = "SELECT place, body FROM payouts_files WHERE place < ?1 ORDER BY place DESC LIMIT ?2";
-    rows(&asked, &request, (sql, i64::MAX, PAGE), |row| {
+    rows(&context, &request, (sql, i64::MAX, PAGE), |row| {
         FileRow::from_row(row).map(FileRow::view)
     })
     .await
-    .map(Page::answer)
+    .map(Page::response)
 }
 
 async fn file(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     FileName { file }: FileName,
-) -> Result<Answer<File>, Problem> {
-    read(asked.backend, Consistency::Linearizable, move |tables| {
+) -> Result<TypedResponse<File>, Problem> {
+    read(context.backend, Consistency::Linearizable, move |tables| {
         Ok(store::find_file(tables, &file)?.view())
     })
     .await
-    .map(Answer::from)
+    .map(TypedResponse::from)
 }
 
-async fn answers(
-    asked: RequestContext<'_>,
+async fn responses(
+    context: RequestContext<'_>,
     request: ListRequest,
-) -> Result<Answer<Page<types::Answer>>, Problem> {
+) -> Result<TypedResponse<Page<types::Answer>>, Problem> {
     let sql =
         "SELECT place, body FROM payouts_answers WHERE place < ?1 ORDER BY place DESC LIMIT ?2";
-    rows(&asked, &request, (sql, i64::MAX, PAGE), |row| {
+    rows(&context, &request, (sql, i64::MAX, PAGE), |row| {
         column(row, 1)
     })
     .await
-    .map(Page::answer)
+    .map(Page::response)
 }
 
 async fn findings(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: ListRequest,
-) -> Result<Answer<Page<Finding>>, Problem> {
+) -> Result<TypedResponse<Page<Finding>>, Problem> {
     let sql = "SELECT place, time, text FROM payouts_findings WHERE is_open = 1 AND place > ?1 ORDER BY place LIMIT ?2";
     let finding = |row: &Row<'_>| {
         Ok(Finding {
@@ -145,9 +145,9 @@ async fn findings(
             text: row.get(2)?,
         })
     };
-    rows(&asked, &request, (sql, 0, PAGE), finding)
+    rows(&context, &request, (sql, 0, PAGE), finding)
         .await
-        .map(Page::answer)
+        .map(Page::response)
 }
 
 /// Converts a line of the bank book.
@@ -163,9 +163,9 @@ fn open_line(tables: Reader<'_>, row: &holdfast_bank::Row) -> Result<OpenLine, S
 }
 
 async fn unmatched(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: ListRequest,
-) -> Result<Answer<Page<BankLine>>, Problem> {
+) -> Result<TypedResponse<Page<BankLine>>, Problem> {
     let read = |tables: Reader<'_>, from: Option<AtRow>, limit: usize| {
         let after = from.map_or(0, |from| from.0);
         let sql = "SELECT place, body FROM payouts_lines INDEXED BY payouts_lines_open
@@ -179,58 +179,62 @@ async fn unmatched(
         }
         Ok(lines)
     };
-    let (lines, next) = asked
-        .list(&request, LINES, read, |(place, _)| AtRow(*place))
+    let (lines, next) = context
+        .list(&request, LINES, read, |(row_id, _)| AtRow(*row_id))
         .await?;
     let lines = lines.into_iter().map(|(_, line)| line).collect();
-    let lines = asked
+    let lines = context
         .backend
         .read_tables(Consistency::Stale, |tables| candidates::add(tables, lines))
         .await?;
-    Ok(Page::answer((lines, next)))
+    Ok(Page::response((lines, next)))
 }
 
-async fn change_file(asked: RequestContext<'_>, order: Order) -> Result<Answer<File>, Problem> {
-    let (done, is_replayed) = proposer(&asked).carry(order, Vec::new()).await?;
-    let file = read_back(asked.backend, move |tables| {
+async fn change_file(
+    context: RequestContext<'_>,
+    order: Order,
+) -> Result<TypedResponse<File>, Problem> {
+    let (done, is_replayed) = proposer(&context).carry(order, Vec::new()).await?;
+    let file = read_back(context.backend, move |tables| {
         Ok(store::file(tables, done.place)?.view())
     })
     .await?;
-    Ok(Answer::from(file).replayed(is_replayed))
+    Ok(TypedResponse::from(file).replayed(is_replayed))
 }
 
 async fn take(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     FileName { file }: FileName,
-) -> Result<Answer<File>, Problem> {
-    let unreserved = match &outside(asked.parts).books {
-        Some(books) => worker::unreserved_in_file(asked.backend, &**books, file.clone()).await?,
+) -> Result<TypedResponse<File>, Problem> {
+    let unreserved = match &outside(context.parts).books {
+        Some(books) => worker::unreserved_in_file(context.backend, &**books, file.clone()).await?,
         None => BTreeSet::new(),
     };
     let order = Order::Take { file, unreserved };
-    let (done, is_replayed) = proposer(&asked).carry(order, Vec::new()).await?;
+    let (done, is_replayed) = proposer(&context).carry(order, Vec::new()).await?;
 
-    let file = read_back(asked.backend, move |tables| {
+    let file = read_back(context.backend, move |tables| {
         if done.count > 0 {
             return Ok(store::file(tables, done.place)?.view());
         }
-        Err(conflict(match store::held_in_file(tables, done.place)? {
-            Some(attempt) => view::describe_hold(tables, &attempt)?,
-            None => {
-                "the file was on hold at the time of this request: send a new request".to_owned()
-            }
-        }))
+        Err(conflict(
+            match store::on_hold_in_file(tables, done.place)? {
+                Some(attempt) => view::describe_hold(tables, &attempt)?,
+                None => "the file was on hold at the time of this request: send a new request"
+                    .to_owned(),
+            },
+        ))
     })
     .await?;
-    Ok(Answer::from(file).replayed(is_replayed))
+    Ok(TypedResponse::from(file).replayed(is_replayed))
 }
 
 /// Returns true if a ledger account mirrors a bank account. Accounts such as `assets:bank:EUR`, where invoices book
 /// transfers, do not.
-async fn is_mirror(asked: &RequestContext<'_>, name: &str) -> Result<bool, Problem> {
+async fn is_mirror(context: &RequestContext<'_>, name: &str) -> Result<bool, Problem> {
     let is_currency = |id: &&str| {
         id.parse::<Currency>()
-            .is_ok_and(|it| it.to_string() == **id)
+            .is_ok_and(|currency| currency.to_string() == **id)
     };
     let Some(id) = name.strip_prefix("assets:bank:").filter(is_currency) else {
         return Ok(Book::is_of_a_bank(name));
@@ -239,17 +243,17 @@ async fn is_mirror(asked: &RequestContext<'_>, name: &str) -> Result<bool, Probl
     let is_account = move |tables: Reader<'_>| -> Applied<bool> {
         Ok(store::record::<Account>(tables, &id)?.is_some())
     };
-    read(asked.backend, Consistency::Linearizable, is_account).await
+    read(context.backend, Consistency::Linearizable, is_account).await
 }
 
 async fn assign(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     AssignRequest {
         line,
         to,
         ledger_account,
     }: AssignRequest,
-) -> Result<Answer<()>, Problem> {
+) -> Result<TypedResponse<()>, Problem> {
     let id = line.to_ascii_uppercase();
     let find = move |tables: Reader<'_>| -> Applied<(Option<Currency>, bool)> {
         if let Some(row) = holdfast_bank::find(tables, &id)?
@@ -262,11 +266,11 @@ async fn assign(
         let old: Option<OpenLine> = tables.first(sql, [id], |row| column(row, 0))?;
         Ok((old.map(|old| old.line.currency), false))
     };
-    let (currency, is_in_book) = read(asked.backend, Consistency::Linearizable, find).await?;
+    let (currency, is_in_book) = read(context.backend, Consistency::Linearizable, find).await?;
 
     if let Some(name) = ledger_account.as_ref().filter(|_| to.is_empty()) {
-        let books = books(asked.parts)?;
-        let is_mirror = is_mirror(&asked, name).await?;
+        let books = books(context.parts)?;
+        let is_mirror = is_mirror(&context, name).await?;
         let fault = books
             .fault_of(name)
             .or(is_mirror.then_some("it mirrors a bank account"));
@@ -278,7 +282,7 @@ async fn assign(
         }
     }
 
-    let proposer = proposer(&asked).timed(&Default::default()).await?;
+    let proposer = proposer(&context).timed(&Default::default()).await?;
     let is_replayed = if is_in_book {
         let target = match ledger_account {
             Some(name) if to.is_empty() => Target::LedgerAccount(name),
@@ -299,13 +303,13 @@ async fn assign(
         };
         proposer.carry(order, Vec::new()).await?.1
     };
-    Ok(Answer::from(()).replayed(is_replayed))
+    Ok(TypedResponse::from(()).replayed(is_replayed))
 }
 
 async fn dismiss(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     DismissRequest { finding }: DismissRequest,
-) -> Result<Answer<CountReply>, Problem> {
+) -> Result<TypedResponse<CountReply>, Problem> {
     let number = (finding != "all").then(|| finding.parse()).transpose();
     let finding = number.map_err(|_| {
         Problem::new(
@@ -313,7 +317,9 @@ async fn dismiss(
             format!("finding `{finding}` not found: specify its number, or `all`"),
         )
     })?;
-    let done = proposer(&asked).propose(Order::Dismiss { finding }).await?;
+    let done = proposer(&context)
+        .propose(Order::Dismiss { finding })
+        .await?;
     Ok(CountReply {
         done: done.count,
         refused: 0,
@@ -322,13 +328,13 @@ async fn dismiss(
 }
 
 async fn reconcile(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     _: super::NoMembers,
-) -> Result<Answer<Page<Reconciliation>>, Problem> {
-    let books = books(asked.parts)?;
-    until_booked(asked.backend).await?;
-    holdfast_bank::api::wait_until_booked(asked.backend).await?;
-    let accounts = asked.backend.read_tables(Consistency::Stale, |tables| {
+) -> Result<TypedResponse<Page<Reconciliation>>, Problem> {
+    let books = books(context.parts)?;
+    until_booked(context.backend).await?;
+    holdfast_bank::api::wait_until_booked(context.backend).await?;
+    let accounts = context.backend.read_tables(Consistency::Stale, |tables| {
         let with_statements = |account: Account| Ok((store::totals(tables, &account.id)?, account));
         store::records(tables, "", MAX_RECORDS)?
             .into_iter()
@@ -364,7 +370,7 @@ async fn reconcile(
             suspense,
         });
     }
-    Ok(Page::answer((all, None)))
+    Ok(Page::response((all, None)))
 }
 
 const FILE: Reply = Reply::json::<File>("The file.");
@@ -379,16 +385,16 @@ operations! {
         reading::<Self>("payoutsFile", "Show the state of a payment file", "The file.").verb("file", &[]), show: show::file;
 
     ResolveFile: ResolveFileRequest => File, at "/v1/payouts/files/{file}/resolve",
-        by |asked, ResolveFileRequest { file, verdict }| change_file(asked, Order::ResolveFile { file, verdict }),
+        by |context, ResolveFileRequest { file, verdict }| change_file(context, Order::ResolveFile { file, verdict }),
         posting::<Self>("payoutsResolveFile", TREASURY, "Record the outcome of a payment file after confirming it with the bank", FILE)
             .with_body::<Self>("The outcome.").verb("resolve-file", &[("verdict", "")]), show: show::file;
 
     Take: FileName => File, at "/v1/payouts/files/{file}/take", by take,
         posting::<Self>("payoutsTake", TREASURY, "Claim a payment file to upload to the bank manually; only the first request succeeds", FILE);
 
-    Answers: ListRequest => Page<types::Answer>, at "/v1/payouts/answers", by answers,
+    Answers: ListRequest => Page<types::Answer>, at "/v1/payouts/answers", by responses,
         reading::<Self>("payoutsAnswers", "List imported bank response files", "A page of files, newest first.").verb("answers", &[]),
-        show: |page| page.items.iter().map(|it| format!("{}  {}", it.read, it.text())).collect();
+        show: |page| page.items.iter().map(|response| format!("{}  {}", response.read, response.text())).collect();
 
     Unmatched: ListRequest => Page<BankLine>, at "/v1/payouts/lines", by unmatched,
         reading::<Self>("payoutsUnmatched", "Alias of `engine bank lines` for the accounts of payouts, with candidate payouts",

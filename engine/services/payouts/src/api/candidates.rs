@@ -1,8 +1,8 @@
 //! Finds candidate payouts and files for an unmatched statement line.
 
 use crate::{
-    course::DAY,
     fact::Line,
+    interlock::DAY,
     rails,
     store::{self, FileRow, Mark, OpenLine},
     types::{Amount, BankLine, Candidate},
@@ -14,7 +14,7 @@ use std::{cmp::Reverse, collections::BTreeMap};
 /// Limits: attempts compared by amount per status and rail, attempts then loaded, and candidates returned.
 const COMPARED: i64 = 20_000;
 const READ: usize = 30;
-const TOLD: usize = 5;
+const RETURNED: usize = 5;
 /// The minimum score of a candidate.
 const LIKELY: u32 = 2;
 
@@ -48,7 +48,11 @@ pub(super) fn add(tables: Reader<'_>, lines: Vec<OpenLine>) -> Result<Vec<BankLi
         }
     }
     let files = tables.all("SELECT place, body FROM payouts_files WHERE awaits_debit = 1 ORDER BY place DESC LIMIT 200", [], FileRow::from_row)?;
-    let view = |OpenLine { account, line, why }: OpenLine| {
+    let view = |OpenLine {
+                    account,
+                    line,
+                    why: reason,
+                }: OpenLine| {
         let mut scored = of_attempts(tables, &line, open.get(&account).map_or(&[], Vec::as_slice))?;
         scored.extend(
             files
@@ -59,11 +63,14 @@ pub(super) fn add(tables: Reader<'_>, lines: Vec<OpenLine>) -> Result<Vec<BankLi
         scored.sort_by_key(|(score, _)| Reverse(*score));
         let likely = scored.into_iter().filter(|(score, _)| *score >= LIKELY);
         Ok(BankLine {
-            candidates: likely.take(TOLD).map(|(_, candidate)| candidate).collect(),
+            candidates: likely
+                .take(RETURNED)
+                .map(|(_, candidate)| candidate)
+                .collect(),
             text: line
                 .ends
                 .iter()
-                .take(TOLD)
+                .take(RETURNED)
                 .chain([&line.text])
                 .cloned()
                 .collect::<Vec<_>>()
@@ -77,7 +84,7 @@ pub(super) fn add(tables: Reader<'_>, lines: Vec<OpenLine>) -> Result<Vec<BankLi
             name: line.name,
             is_notification: line.is_notification,
             account,
-            why,
+            why: reason,
         })
     };
     lines.into_iter().map(view).collect()
@@ -110,19 +117,19 @@ fn of_attempts(
     );
     let mut near: Vec<&Open> = open
         .iter()
-        .filter(|it| it.marks & mark as i64 == 0)
+        .filter(|entry| entry.marks & mark as i64 == 0)
         .collect();
     if near.len() > READ {
-        near.select_nth_unstable_by_key(READ, |it| {
+        near.select_nth_unstable_by_key(READ, |entry| {
             (
-                (it.amount - size).abs(),
-                (it.since / DAY - line.date.number()).abs(),
-                it.id,
+                (entry.amount - size).abs(),
+                (entry.since / DAY - line.date.number()).abs(),
+                entry.id,
             )
         });
         near.truncate(READ);
     }
-    let mut ids: Vec<i64> = near.iter().map(|it| it.id).collect();
+    let mut ids: Vec<i64> = near.iter().map(|entry| entry.id).collect();
     for end in line
         .ends
         .iter()
@@ -130,33 +137,37 @@ fn of_attempts(
         .chain(line.text.split_whitespace())
         .take(READ)
     {
-        ids.extend(store::attempt_by_end_to_end(tables, end)?.map(|it| it.id));
+        ids.extend(store::attempt_by_end_to_end(tables, end)?.map(|entry| entry.id));
     }
     ids.sort_unstable();
     ids.dedup();
-    let said = words(&format!(
+    let line_words = words(&format!(
         "{} {} {}",
         line.name.as_deref().unwrap_or_default(),
         line.text,
         line.ends.first().map_or("", String::as_str)
     ));
-    let is_said = |text: Option<&str>| {
+    let is_mentioned = |text: Option<&str>| {
         text.map(words)
-            .is_some_and(|all| !all.is_empty() && all.iter().all(|word| said.contains(word)))
+            .is_some_and(|all| !all.is_empty() && all.iter().all(|word| line_words.contains(word)))
     };
     let mut all = Vec::new();
-    for it in ids
+    for entry in ids
         .into_iter()
         .filter_map(|id| store::attempt(tables, id).transpose())
     {
-        let it = it?;
-        let ordered = store::ordered(tables, it.place())?;
-        let (payee, end) = (it.payee(&ordered), it.end_to_end());
+        let entry = entry?;
+        let ordered = store::ordered(tables, entry.payout_row_id())?;
+        let (payee, end) = (entry.payee(&ordered), entry.end_to_end());
         let signs = [
-            (line.ends.contains(&end) || is_said(Some(&end)), 5, "id"),
-            (it.amount == size, 2, "amount"),
             (
-                it.amount != size && (it.amount - size).abs() <= size / 20,
+                line.ends.contains(&end) || is_mentioned(Some(&end)),
+                5,
+                "id",
+            ),
+            (entry.amount == size, 2, "amount"),
+            (
+                entry.amount != size && (entry.amount - size).abs() <= size / 20,
                 1,
                 "nearly the amount",
             ),
@@ -166,10 +177,14 @@ fn of_attempts(
                 3,
                 "account",
             ),
-            (is_said(payee.name.as_deref()), 2, "name"),
-            (is_said(ordered.spec.reference.as_deref()), 2, "reference"),
+            (is_mentioned(payee.name.as_deref()), 2, "name"),
+            (
+                is_mentioned(ordered.spec.reference.as_deref()),
+                2,
+                "reference",
+            ),
         ];
-        all.push(scored(end, Amount::of(it.amount, line.currency), &signs));
+        all.push(scored(end, Amount::of(entry.amount, line.currency), &signs));
     }
     Ok(all)
 }

@@ -3,9 +3,9 @@
 use super::{TREASURY, WRITES, books, outside, posting, proposer, read_back, reading, show};
 use crate::{
     command::{Order, not_found},
-    course::Course,
-    course::now,
     health,
+    interlock::ControlState,
+    interlock::now,
     proposer::read,
     rails, store,
     store::FileRow,
@@ -13,7 +13,7 @@ use crate::{
     worker,
 };
 use holdfast_api::{
-    Answer, Backend, Consistency, Problem, RequestContext, operations, table::Reply,
+    Backend, Consistency, Problem, RequestContext, TypedResponse, operations, table::Reply,
 };
 use holdfast_tables::{Reader, SqlError};
 use schemars::JsonSchema;
@@ -94,17 +94,17 @@ pub(crate) async fn until_booked(backend: &Backend) -> Result<(), Problem> {
         .read_tables(Consistency::Linearizable, store::last_entry)
         .await?;
     until(backend, move |tables| {
-        Ok(Course::read(tables)?.booked >= last)
+        Ok(ControlState::read(tables)?.booked >= last)
     })
     .await
 }
 
 async fn send(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     SendRequest { rail }: SendRequest,
-) -> Result<Answer<SendReply>, Problem> {
-    let books = &**books(asked.parts)?;
-    let (backend, proposer) = (asked.backend, proposer(&asked).in_parts());
+) -> Result<TypedResponse<SendReply>, Problem> {
+    let books = &**books(context.parts)?;
+    let (backend, proposer) = (context.backend, proposer(&context).in_parts());
     until_booked(backend).await?;
     let (rails, before) = read(backend, Consistency::Stale, move |tables| {
         let mut rails = rails::read(tables)?;
@@ -130,7 +130,7 @@ async fn send(
                 books,
                 terms,
                 i64::MAX,
-                outside(asked.parts).mutant,
+                outside(context.parts).mutant,
             )
             .await?;
             (reply.sent, reply.put_off) = (reply.sent + done.count, reply.put_off + done.left);
@@ -140,7 +140,7 @@ async fn send(
         }
     }
     // Ignore a failed wait: the files have already been created.
-    let awaited = if outside(asked.parts).section.outbox.is_some() {
+    let awaited = if outside(context.parts).section.outbox.is_some() {
         FileState::HandedOver
     } else {
         FileState::Written
@@ -164,12 +164,15 @@ async fn send(
     .into())
 }
 
-async fn check(asked: RequestContext<'_>, _: NoMembers) -> Result<Answer<CheckReply>, Problem> {
+async fn check(
+    context: RequestContext<'_>,
+    _: NoMembers,
+) -> Result<TypedResponse<CheckReply>, Problem> {
     let (now, own) = (
-        now(&asked.backend.host),
-        outside(asked.parts).troubles.all(),
+        now(&context.backend.host),
+        outside(context.parts).troubles.all(),
     );
-    let backlog = asked
+    let backlog = context
         .backend
         .read_tables(Consistency::Linearizable, move |tables| {
             health::read(tables, now, own)
@@ -180,8 +183,8 @@ async fn check(asked: RequestContext<'_>, _: NoMembers) -> Result<Answer<CheckRe
     .into())
 }
 
-async fn order(asked: RequestContext<'_>, order: Order) -> Result<Answer<()>, Problem> {
-    proposer(&asked).propose(order).await.map(|_| ().into())
+async fn order(context: RequestContext<'_>, order: Order) -> Result<TypedResponse<()>, Problem> {
+    proposer(&context).propose(order).await.map(|_| ().into())
 }
 
 operations! {
@@ -194,12 +197,12 @@ operations! {
         reading::<Self>("payoutsCheck", "List problems that need operator attention; the command fails if there are any", "The problems.")
             .verb("check", &[]), show: show::warnings, fault: show::check_failure;
 
-    Pause: NoMembers => (), at "/v1/payouts/pause", by |asked, _| order(asked, Order::Pause),
+    Pause: NoMembers => (), at "/v1/payouts/pause", by |context, _| order(context, Order::Pause),
         posting::<Self>("payoutsPause", TREASURY, "Pause sending files; payouts are still accepted and bank responses still imported",
             Reply::nothing("Payouts are paused."))
             .verb("pause", &[]);
 
-    Resume: NoMembers => (), at "/v1/payouts/resume", by |asked, _| order(asked, Order::Resume),
+    Resume: NoMembers => (), at "/v1/payouts/resume", by |context, _| order(context, Order::Resume),
         posting::<Self>("payoutsResume", TREASURY, "Resume sending files after a pause, a restore, or a clock jump",
             Reply::nothing("Payouts are resumed."))
             .verb("resume", &[]);

@@ -7,8 +7,8 @@ use crate::{
     apply::AT_ONCE,
     check::{self, Candidate},
     command::{Applied, Order, PayoutSpec, separated},
-    course::now,
     formats, ids,
+    interlock::now,
     plan::{Plan, Planner},
     proposer::{Proposer, read},
     rails::Timetable,
@@ -153,7 +153,7 @@ fn item(row: Row, options: &Options, seen: &mut BTreeMap<String, usize>) -> Resu
     let payee = if recipient.is_some() {
         Payee::default()
     } else {
-        payee.tidied_texts()?
+        payee.normalized_texts()?
     };
     let is_derived = row.id.is_none();
     let id = row.id.unwrap_or_else(|| {
@@ -225,22 +225,22 @@ fn items(
         (BTreeMap::new(), Vec::new(), Vec::new(), String::new());
     for row in list.rows {
         let number = row.number;
-        match item(row, options, &mut seen).and_then(|it| {
+        match item(row, options, &mut seen).and_then(|item| {
             Ok(Item {
-                spec: check(it.spec)?,
-                ..it
+                spec: check(item.spec)?,
+                ..item
             })
         }) {
             Ok(item) => {
                 content += &formats::hash(json(&item.spec).as_bytes());
                 items.push(item);
             }
-            Err(why) => faults.push(format!("row {number}: {why}")),
+            Err(reason) => faults.push(format!("row {number}: {reason}")),
         }
     }
     // Inserting in id order touches fewer table pages. A short list keeps its original order in the file.
     if items.len() > AT_ONCE {
-        items.sort_unstable_by(|one, other| one.spec.id.cmp(&other.spec.id));
+        items.sort_unstable_by(|left, other| left.spec.id.cmp(&other.spec.id));
     }
     let reply = ImportReply {
         list: formats::hash(content.as_bytes()).to_ascii_uppercase(),
@@ -259,10 +259,10 @@ fn items(
 /// id. A run with a different name pays it again, under an id derived from that name.
 fn known_row(tables: Reader<'_>, spec: &mut PayoutSpec) -> Result<Option<i64>, SqlError> {
     let id = spec.id.as_deref().unwrap_or_default();
-    match (store::place_of(tables, id)?, &spec.run) {
+    match (store::row_id_of(tables, id)?, &spec.run) {
         (Some(first), Some(run)) if store::ordered(tables, first)?.spec.run != spec.run => {
             let id = format!("L-{}", ids::hashed(&[id, run]));
-            store::place_of(tables, spec.id.insert(id))
+            store::row_id_of(tables, spec.id.insert(id))
         }
         (first, _) => Ok(first),
     }
@@ -309,22 +309,22 @@ impl Checked {
                 false => planner.known(&spec),
             };
             let planned = known.and_then(|known| {
-                known.map_or_else(|| planner.plan(&spec).map(Ok), |place| Ok(Err(place)))
+                known.map_or_else(|| planner.plan(&spec).map(Ok), |row_id| Ok(Err(row_id)))
             });
             match separated(planned)? {
                 Err(invalid_rows) if self.faults.len() < MAX_FAULTS => self
                     .faults
                     .push(format!("row {row}: {}", invalid_rows.words())),
                 Err(_) => {}
-                Ok(Err(place)) => {
+                Ok(Err(row_id)) => {
                     self.known += 1;
                     self.known_by_id += u32::from(!is_derived);
                     self.unpaid += u32::from(
-                        store::attempts_of(tables, place)?
+                        store::attempts_of(tables, row_id)?
                             .iter()
-                            .all(|it| it.status.is_unpaid()),
+                            .all(|attempt| attempt.status.is_unpaid()),
                     );
-                    if let Some(other) = store::ordered(tables, place)?
+                    if let Some(other) = store::ordered(tables, row_id)?
                         .list
                         .filter(|other| is_derived && other != list)
                     {

@@ -9,6 +9,7 @@ mod records;
 mod show;
 mod transfer;
 
+pub use crate::compat::api_aliases::*;
 pub use bank::{
     Answers, Assign, AssignRequest, Dismiss, DismissRequest, FileName, Files, Findings, GetFile,
     Reconcile, ResolveFile, ResolveFileRequest, Take, Unmatched,
@@ -28,7 +29,7 @@ pub use records::{
     GetRail, GetRailRecord, GetRecipient, Named, Notices, RailRecords, Rails, Recipients, Rules,
     SetAccount, SetRail, SetRailRecord, SetRecipient, SetRule, SetWebhook, Webhooks,
 };
-pub use transfer::{ANSWER_PATH, FILES_PATH, IMPORT_PATH};
+pub use transfer::{FILES_PATH, IMPORT_PATH, RESPONSE_PATH};
 
 use crate::{
     Books, CheckMutant, Outside, Payouts, command::Applied, mutant::Unchecked, proposer::Proposer,
@@ -133,7 +134,7 @@ const fn reading<T: Typed>(
     summary: &'static str,
     about: &'static str,
 ) -> Operation {
-    Operation::read::<T>(id, READS, summary, about).refusing(OF_READS)
+    Operation::read::<T>(id, READS, summary, about).with_errors(OF_READS)
 }
 
 const fn posting<T: Typed>(
@@ -142,7 +143,7 @@ const fn posting<T: Typed>(
     summary: &'static str,
     reply: Reply,
 ) -> Operation {
-    Operation::change::<T>(Method::POST, id, scope, summary, reply).refusing(OF_CHANGES)
+    Operation::change::<T>(Method::POST, id, scope, summary, reply).with_errors(OF_CHANGES)
 }
 
 /// Returns true if an id collides with a fixed path segment, which would make the payout unreachable.
@@ -162,19 +163,19 @@ fn books(parts: &Parts) -> Result<&Arc<dyn Books>, Problem> {
     books.ok_or_else(|| Problem::new(P::WrongStatus, "payouts need the ledger for reservations, but it is disabled on this node: start the node with --set ledger.enabled=true"))
 }
 
-fn proposer<'a>(asked: &RequestContext<'a>) -> Proposer<'a> {
-    Proposer::new(asked.backend, asked.caller())
+fn proposer<'a>(context: &RequestContext<'a>) -> Proposer<'a> {
+    Proposer::new(context.backend, context.caller())
 }
 
 /// Reads what a command has just written. A failure is reported as an unknown outcome, so the client does not assume
 /// that the command failed.
 async fn read_back<T: Send + 'static>(
     backend: &Backend,
-    look: impl FnOnce(Reader<'_>) -> Applied<T> + Send + 'static,
+    read: impl FnOnce(Reader<'_>) -> Applied<T> + Send + 'static,
 ) -> Result<T, Problem> {
     let found = backend
         .read_tables(Consistency::Stale, |tables| {
-            crate::command::separated(look(tables))
+            crate::command::separated(read(tables))
         })
         .await;
     Ok(found.map_err(|problem| Problem::new(P::OutcomeUnknown, problem.detail))??)

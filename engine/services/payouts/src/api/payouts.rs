@@ -7,20 +7,20 @@ use super::{
 use crate::{
     Books,
     command::{Applied, OVERRULES_SINCE, Order, PayoutSpec, Targets, invalid},
-    course::DAY,
-    course::now,
     ids::SPAN,
+    interlock::DAY,
+    interlock::now,
     proposer::{Proposer, read},
     rails::MAX_RECORDS,
     store::{self, Attempt, Book, select_attempts},
     types::{
-        Account, CreateRequest, Event, Outcome, Payee, Payout, Status, check_id, tidy, tidy_text,
-        word,
+        Account, CreateRequest, Event, Outcome, Payee, Payout, Status, check_id, normalize_field,
+        normalize_text, word,
     },
     view,
 };
 use holdfast_api::{
-    Answer, Consistency, Problem, RequestContext, list_request, operations,
+    Consistency, Problem, RequestContext, TypedResponse, list_request, operations,
     page::{Page, Position},
     table::Reply,
 };
@@ -174,7 +174,7 @@ pub(super) fn checked(
     books: &dyn Books,
     now: i64,
 ) -> Result<PayoutSpec, String> {
-    tidy("reference", &mut spec.reference, tidy_text)?;
+    normalize_field("reference", &mut spec.reference, normalize_text)?;
     spec.reference.take_if(|text| text.is_empty());
     spec.id.as_deref().map(check_id).transpose()?;
     crate::plan::check_reference(&spec.payee, spec.reference.as_deref())?;
@@ -218,7 +218,7 @@ pub(super) fn checked(
 }
 
 fn payout_spec(request: CreateRequest, currency: Currency) -> Result<PayoutSpec, String> {
-    let payee = request.payee().tidied()?.without_blanks();
+    let payee = request.payee().normalized()?.without_blanks();
     match (&request.recipient, payee == Payee::default()) {
         (Some(_), true) => {}
         (Some(_), false) => {
@@ -243,7 +243,7 @@ fn payout_spec(request: CreateRequest, currency: Currency) -> Result<PayoutSpec,
     } = request;
     let amount = amount
         .minor(currency)
-        .map_err(|why| format!("`amount`: {why}"))?;
+        .map_err(|reason| format!("`amount`: {reason}"))?;
     Ok(PayoutSpec {
         id,
         amount,
@@ -261,10 +261,10 @@ fn payout_spec(request: CreateRequest, currency: Currency) -> Result<PayoutSpec,
 }
 
 async fn create(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: CreateRequest,
-) -> Result<Answer<Payout>, Problem> {
-    let (books, backend) = (books(asked.parts)?, asked.backend);
+) -> Result<TypedResponse<Payout>, Problem> {
+    let (books, backend) = (books(context.parts)?, context.backend);
     let currency = match request.currency {
         Some(currency) => currency,
         None => match read(backend, Consistency::Linearizable, currencies).await?[..] {
@@ -280,7 +280,7 @@ async fn create(
         .and_then(|spec| checked(spec, &**books, now(&backend.host)))
         .map_err(Problem::bad_request)?;
     let (proposer, may_lack_funds) = (
-        proposer(&asked)
+        proposer(&context)
             .timed(&spec.on.into_iter().collect())
             .await?,
         spec.source.is_some(),
@@ -302,7 +302,7 @@ async fn create(
             || payout.status != Status::Created
             || backend.host.now().since(began) >= RESERVING
         {
-            return Ok(Answer::from(payout).replayed(is_replayed || done.count == 0));
+            return Ok(TypedResponse::from(payout).replayed(is_replayed || done.count == 0));
         }
         if let Ok(Err(_)) = backend.host.timeout(RESERVING, changed.changed()).await {
             return Ok(payout.into());
@@ -311,26 +311,32 @@ async fn create(
 }
 
 /// Proposes a command for one payout and returns the updated payout.
-async fn change(asked: RequestContext<'_>, order: Order) -> Result<Answer<Payout>, Problem> {
-    let (done, is_replayed) = proposer(&asked)
+async fn change(
+    context: RequestContext<'_>,
+    order: Order,
+) -> Result<TypedResponse<Payout>, Problem> {
+    let (done, is_replayed) = proposer(&context)
         .timed(&BTreeSet::new())
         .await?
         .carry(order, Vec::new())
         .await?;
-    let payout = read_back(asked.backend, move |tables| {
+    let payout = read_back(context.backend, move |tables| {
         Ok(view::whole(tables, done.place)?)
     })
     .await?;
-    Ok(Answer::from(payout).replayed(is_replayed))
+    Ok(TypedResponse::from(payout).replayed(is_replayed))
 }
 
 /// Proposes a command for each chunk of a list.
 async fn change_list(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     list: String,
     order: fn(Targets) -> Order,
-) -> Result<Answer<CountReply>, Problem> {
-    let proposer: Proposer<'_> = proposer(&asked).in_parts().timed(&BTreeSet::new()).await?;
+) -> Result<TypedResponse<CountReply>, Problem> {
+    let proposer: Proposer<'_> = proposer(&context)
+        .in_parts()
+        .timed(&BTreeSet::new())
+        .await?;
     let (mut reply, mut after) = (CountReply::default(), 0);
     loop {
         let done = proposer
@@ -357,23 +363,23 @@ fn page(
     before: i64,
     limit: usize,
 ) -> Applied<(Vec<Payout>, Option<i64>)> {
-    let place = |row: &holdfast_tables::Row<'_>| row.get::<_, i64>(0);
+    let row_id = |row: &holdfast_tables::Row<'_>| row.get::<_, i64>(0);
     let looked_at = if request.status.is_some() || request.search.is_some() {
         LOOKED_AT
     } else {
         limit as i64 + 1
     };
-    let places = match (&request.file, &request.list) {
+    let row_ids = match (&request.file, &request.list) {
         (Some(file), _) => {
             let sql = "SELECT id / 16 FROM payouts_attempts WHERE file = ?1 AND id < ?2 ORDER BY id DESC LIMIT ?3";
             tables.all(
                 sql,
                 [
-                    store::find_file(tables, file)?.place,
+                    store::find_file(tables, file)?.row_id,
                     before.saturating_mul(SPAN),
                     looked_at,
                 ],
-                place,
+                row_id,
             )?
         }
         (None, Some(list)) => {
@@ -381,13 +387,13 @@ fn page(
             tables.all(
                 sql,
                 params![list.to_ascii_uppercase(), before, looked_at],
-                place,
+                row_id,
             )?
         }
         (None, None) => tables.all(
             "SELECT place FROM payouts_orders WHERE place < ?1 ORDER BY place DESC LIMIT ?2",
             [before, looked_at],
-            place,
+            row_id,
         )?,
     };
     let sql = select_attempts!(
@@ -400,74 +406,81 @@ fn page(
         request.status.map(|status| status as i64),
         search.map(str::to_lowercase),
     );
-    for (at, place) in places.iter().enumerate() {
+    for (at, row_id) in row_ids.iter().enumerate() {
         if payouts.len() == limit {
-            return Ok((payouts, Some(places[at - 1])));
+            return Ok((payouts, Some(row_ids[at - 1])));
         }
         let found = tables.first(
             sql,
-            params![place, status, lowered, search],
+            params![row_id, status, lowered, search],
             Attempt::from_row,
         )?;
-        payouts.extend(found.map(|it| view::brief(tables, it)).transpose()?);
+        payouts.extend(
+            found
+                .map(|attempt| view::brief(tables, attempt))
+                .transpose()?,
+        );
     }
     Ok((
         payouts,
-        places
+        row_ids
             .last()
             .copied()
-            .filter(|_| places.len() as i64 == looked_at),
+            .filter(|_| row_ids.len() as i64 == looked_at),
     ))
 }
 
 async fn list(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: ListPayouts,
-) -> Result<Answer<Page<Payout>>, Problem> {
-    let wanted = request.page::<AtRow>(PAGE)?;
-    let before = wanted.from.map_or(i64::MAX, |from| from.0);
-    let (items, next) = read(asked.backend, request.consistency, move |tables| {
-        page(tables, &request, before, wanted.limit)
+) -> Result<TypedResponse<Page<Payout>>, Problem> {
+    let page_request = request.page::<AtRow>(PAGE)?;
+    let before = page_request.from.map_or(i64::MAX, |from| from.0);
+    let (items, next) = read(context.backend, request.consistency, move |tables| {
+        page(tables, &request, before, page_request.limit)
     })
     .await?;
-    Ok(Page::answer((
+    Ok(Page::response((
         items,
-        next.map(|place| AtRow(place).to_cursor()),
+        next.map(|row_id| AtRow(row_id).to_cursor()),
     )))
 }
 
 async fn events(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: EventsRequest,
-) -> Result<Answer<Page<Event>>, Problem> {
+) -> Result<TypedResponse<Page<Event>>, Problem> {
     let first = i64::from(request.after);
     let read = move |tables: Reader<'_>, from: Option<AtRow>, limit| -> Result<_, SqlError> {
         Ok(view::events(tables, from.map_or(first, |from| from.0), limit, |_| true)?.0)
     };
-    asked
+    context
         .list(&request.list(), PAGE, read, |last| AtRow(last.sequence))
         .await
-        .map(Page::answer)
+        .map(Page::response)
 }
 
-async fn get(asked: RequestContext<'_>, request: PayoutRequest) -> Result<Answer<Payout>, Problem> {
-    let whole = move |tables: Reader<'_>| {
+async fn get(
+    context: RequestContext<'_>,
+    request: PayoutRequest,
+) -> Result<TypedResponse<Payout>, Problem> {
+    let read_payout = move |tables: Reader<'_>| {
         Ok(view::whole(
             tables,
-            store::find(tables, &request.payout)?.place(),
+            store::find(tables, &request.payout)?.payout_row_id(),
         )?)
     };
-    read(asked.backend, request.consistency, whole)
+    read(context.backend, request.consistency, read_payout)
         .await
-        .map(Answer::from)
+        .map(TypedResponse::from)
 }
 
 async fn recall(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     RecallRequest { payout, reason }: RecallRequest,
-) -> Result<Answer<Payout>, Problem> {
+) -> Result<TypedResponse<Payout>, Problem> {
     let reason = ["DUPL", "TECH", "FRAD", "AM09", "AC03", "CUST"][reason as usize].to_owned();
-    change(asked, Order::Recall { payout, reason }).await
+    change(context, Order::Recall { payout, reason }).await
 }
 
 async fn resolve(
@@ -477,11 +490,11 @@ async fn resolve(
         outcome,
         note,
     }: ResolveRequest,
-) -> Result<Answer<Payout>, Problem> {
-    let note = tidy_text(&note.unwrap_or_else(|| word(&outcome)))
-        .map_err(|why| Problem::bad_request(format!("`note`: {why}")))?;
+) -> Result<TypedResponse<Payout>, Problem> {
+    let note = normalize_text(&note.unwrap_or_else(|| word(&outcome)))
+        .map_err(|reason| Problem::bad_request(format!("`note`: {reason}")))?;
     let required = context.backend.tables.require(OVERRULES_SINCE).await;
-    required.map_err(|error| context.backend.not_carried_out(error))?;
+    required.map_err(|error| context.backend.not_applied(error))?;
     change(
         context,
         Order::Resolve {
@@ -512,16 +525,16 @@ operations! {
         show: show::payout;
 
     Approve: PayoutName => Payout, at "/v1/payouts/{payout}/approve",
-        by |asked, PayoutName { payout }| change(asked, Order::Approve(Targets::Payout(payout))),
+        by |context, PayoutName { payout }| change(context, Order::Approve(Targets::Payout(payout))),
         posting::<Self>("payoutsApprove", APPROVES, "Approve a payout created by another API key", PAYOUT).verb("approve", &[]),
         show: show::payout;
 
     Cancel: PayoutName => Payout, at "/v1/payouts/{payout}/cancel",
-        by |asked, PayoutName { payout }| change(asked, Order::Cancel(Targets::Payout(payout))),
+        by |context, PayoutName { payout }| change(context, Order::Cancel(Targets::Payout(payout))),
         posting::<Self>("payoutsCancel", WRITES, "Cancel a payout that is not in a payment file yet", PAYOUT).verb("cancel", &[]), show: show::payout;
 
     Retry: RetryRequest => Payout, at "/v1/payouts/{payout}/retry",
-        by |asked, RetryRequest { payout, rail }| change(asked, Order::Retry { payout, rail }),
+        by |context, RetryRequest { payout, rail }| change(context, Order::Retry { payout, rail }),
         posting::<Self>("payoutsRetry", WRITES,
             "Retry a failed, returned or cancelled payout with the recipient's current details", PAYOUT)
             .verb("retry", &[]), show: show::payout;
@@ -535,12 +548,12 @@ operations! {
             .with_body::<Self>("The outcome.").verb("resolve", &[("outcome", "")]), show: show::payout;
 
     ApproveList: ListName => CountReply, at "/v1/payouts/lists/{list}/approve",
-        by |asked, ListName { list }| change_list(asked, list, Order::Approve),
+        by |context, ListName { list }| change_list(context, list, Order::Approve),
         posting::<Self>("payoutsApproveList", APPROVES, "Approve the payouts of an imported list", COUNT).verb("approve-list", &[]),
         show: |reply| show::count(reply, "approved"), fault: show::count_failure;
 
     CancelList: ListName => CountReply, at "/v1/payouts/lists/{list}/cancel",
-        by |asked, ListName { list }| change_list(asked, list, Order::Cancel),
+        by |context, ListName { list }| change_list(context, list, Order::Cancel),
         posting::<Self>("payoutsCancelList", WRITES, "Cancel the payouts of an imported list that are not in a payment file yet", COUNT)
             .verb("cancel-list", &[]), show: |reply| show::count(reply, "cancelled"), fault: show::count_failure;
 

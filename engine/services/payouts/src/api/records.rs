@@ -3,7 +3,7 @@
 use super::{OF_CHANGES, OF_READS, PAGE, READS, TREASURY, WRITES, books, proposer, read_back};
 use crate::{
     command::{Applied, Order, invalid, not_found},
-    course::now,
+    interlock::now,
     proposer::read,
     rails::{MAX_RECORDS, Timetable},
     store,
@@ -13,7 +13,7 @@ use crate::{
     },
 };
 use holdfast_api::{
-    Answer, Consistency, Problem, RequestContext, Scope, Typed, operations,
+    Consistency, Problem, RequestContext, Scope, Typed, TypedResponse, operations,
     page::{ListRequest, Page, Position},
     show::columns,
     table::{Operation, Reply},
@@ -55,18 +55,18 @@ fn found<R: Record>(tables: Reader<'_>, id: &str) -> Applied<R> {
 }
 
 async fn put<R: Record>(
-    asked: &RequestContext<'_>,
+    context: &RequestContext<'_>,
     mut record: R,
     defaults: R,
     timetable: Timetable,
-) -> Result<Answer<R>, Problem> {
+) -> Result<TypedResponse<R>, Problem> {
     check_id(record.id())
         .and_then(|()| record.tidy())
         .map_err(Problem::bad_request)?;
     // Configuration precedes the first payout, so a new cluster never runs with older rules.
     if R::KIND != Recipient::KIND {
-        crate::worker::enable_checks(asked.backend).await?;
-        crate::worker::upgrade(asked.backend).await?;
+        crate::worker::enable_checks(context.backend).await?;
+        crate::worker::upgrade(context.backend).await?;
     }
 
     let id = record.id().to_owned();
@@ -78,16 +78,19 @@ async fn put<R: Record>(
     };
     let (_, is_replayed) = crate::proposer::Proposer {
         timetable,
-        ..proposer(asked)
+        ..proposer(context)
     }
     .carry(order, Vec::new())
     .await?;
-    let record = read_back(asked.backend, move |tables| found::<R>(tables, &id)).await?;
-    Ok(Answer::from(record).replayed(is_replayed))
+    let record = read_back(context.backend, move |tables| found::<R>(tables, &id)).await?;
+    Ok(TypedResponse::from(record).replayed(is_replayed))
 }
 
-async fn set<R: Record>(asked: RequestContext<'_>, record: R) -> Result<Answer<R>, Problem> {
-    put(&asked, record, R::default(), Timetable::default()).await
+async fn set<R: Record>(
+    context: RequestContext<'_>,
+    record: R,
+) -> Result<TypedResponse<R>, Problem> {
+    put(&context, record, R::default(), Timetable::default()).await
 }
 
 /// Returns the currency that an account's bank details imply. An empty field counts as absent.
@@ -102,14 +105,14 @@ fn default_currency(account: &Account) -> Option<Currency> {
 }
 
 async fn set_account(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     mut account: Account,
-) -> Result<Answer<Account>, Problem> {
-    books(asked.parts)?;
+) -> Result<TypedResponse<Account>, Problem> {
+    books(context.parts)?;
     account.tidy().map_err(Problem::bad_request)?;
     let currency = default_currency(&account);
     put(
-        &asked,
+        &context,
         account,
         Account {
             currency,
@@ -121,11 +124,11 @@ async fn set_account(
 }
 
 async fn set_webhook(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     webhook: Webhook,
-) -> Result<Answer<Webhook>, Problem> {
+) -> Result<TypedResponse<Webhook>, Problem> {
     let mut random = [0; 32];
-    asked
+    context
         .backend
         .host
         .rng("webhook secret")
@@ -134,7 +137,7 @@ async fn set_webhook(
         secret: Some(holdfast_http::webhook::secret(random)),
         ..Webhook::default()
     };
-    put(&asked, webhook, defaults, Timetable::default()).await
+    put(&context, webhook, defaults, Timetable::default()).await
 }
 
 /// Returns the existing rail, or the default terms for a new one.
@@ -178,66 +181,69 @@ fn rail_before(tables: Reader<'_>, rail: &Rail) -> Applied<Rail> {
 }
 
 async fn set_rail(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     rail: RailRecord,
-) -> Result<Answer<RailRecord>, Problem> {
+) -> Result<TypedResponse<RailRecord>, Problem> {
     if rail.options != RailOptions::default() {
-        let required = asked.backend.tables.require(OPTIONS_SINCE).await;
-        required.map_err(|error| asked.backend.not_carried_out(error))?;
+        let required = context.backend.tables.require(OPTIONS_SINCE).await;
+        required.map_err(|error| context.backend.not_applied(error))?;
     }
 
     let change = rail.base.clone();
-    let before = read(asked.backend, Consistency::Linearizable, move |tables| {
+    let before = read(context.backend, Consistency::Linearizable, move |tables| {
         rail_before(tables, &change)
     })
     .await?;
-    let mut whole = members(&before);
-    whole.extend(members(&rail));
-    let whole: Rail = serde_json::from_value(whole.into()).expect("members of rails make a rail");
-    whole.hours().check().map_err(Problem::bad_request)?;
+    let mut merged = members(&before);
+    merged.extend(members(&rail));
+    let merged: Rail = serde_json::from_value(merged.into()).expect("members of rails make a rail");
+    merged.hours().check().map_err(Problem::bad_request)?;
     let timetable = Timetable::of(
-        [&whole].into_iter(),
-        now(&asked.backend.host),
+        [&merged].into_iter(),
+        now(&context.backend.host),
         &Default::default(),
     );
-    put(&asked, rail, before.into(), timetable).await
+    put(&context, rail, before.into(), timetable).await
 }
 
-async fn set_base_rail(context: RequestContext<'_>, rail: Rail) -> Result<Answer<Rail>, Problem> {
+async fn set_base_rail(
+    context: RequestContext<'_>,
+    rail: Rail,
+) -> Result<TypedResponse<Rail>, Problem> {
     let reply = set_rail(context, rail.into()).await?.into_reply();
-    Ok(Answer::from(reply.base))
+    Ok(TypedResponse::from(reply.base))
 }
 
 async fn get<R: Record>(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     Named { id }: Named,
-) -> Result<Answer<R>, Problem> {
-    read(asked.backend, Consistency::Linearizable, move |tables| {
+) -> Result<TypedResponse<R>, Problem> {
+    read(context.backend, Consistency::Linearizable, move |tables| {
         found::<R>(tables, &id)
     })
     .await
-    .map(Answer::from)
+    .map(TypedResponse::from)
 }
 
 async fn list<R: Record>(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: ListRequest,
-) -> Result<Answer<Page<R>>, Problem> {
+) -> Result<TypedResponse<Page<R>>, Problem> {
     let read = |tables: Reader<'_>, from: Option<AtId>, limit| {
         store::records::<R>(tables, &from.unwrap_or_default().0, limit)
     };
-    let (mut records, next) = asked
+    let (mut records, next) = context
         .list(&request, PAGE, read, |last| AtId(last.id().to_owned()))
         .await?;
     records.iter_mut().for_each(R::hide);
-    Ok(Page::answer((records, next)))
+    Ok(Page::response((records, next)))
 }
 
 async fn delete<R: Record>(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     Named { id }: Named,
-) -> Result<Answer<()>, Problem> {
-    let (_, is_replayed) = proposer(&asked)
+) -> Result<TypedResponse<()>, Problem> {
+    let (_, is_replayed) = proposer(&context)
         .carry(
             Order::Remove {
                 kind: R::KIND.to_owned(),
@@ -246,7 +252,7 @@ async fn delete<R: Record>(
             Vec::new(),
         )
         .await?;
-    Ok(Answer::from(()).replayed(is_replayed))
+    Ok(TypedResponse::from(()).replayed(is_replayed))
 }
 
 /// Describes the operation that creates or updates a record.
@@ -258,7 +264,7 @@ const fn setting<T: Typed>(
 ) -> Operation {
     let reply = Reply::json::<T::Reply>("The full record.");
     Operation::change::<T>(Method::PATCH, id, scope, summary, reply)
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .with_body::<T>(
             "The fields to set. Omitted fields are unchanged, and an empty string clears a field.",
         )
@@ -274,16 +280,17 @@ const fn setting<T: Typed>(
 }
 
 const fn getting<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
-    Operation::read::<T>(id, READS, summary, "The record.").refusing(OF_READS)
+    Operation::read::<T>(id, READS, summary, "The record.").with_errors(OF_READS)
 }
 
 const fn listing<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
-    Operation::read::<T>(id, READS, summary, "A page of records, ordered by id.").refusing(OF_READS)
+    Operation::read::<T>(id, READS, summary, "A page of records, ordered by id.")
+        .with_errors(OF_READS)
 }
 
 const fn deleting<T: Typed>(id: &'static str, scope: Scope, summary: &'static str) -> Operation {
     let reply = Reply::nothing("The record was deleted.");
-    Operation::change::<T>(Method::DELETE, id, scope, summary, reply).refusing(OF_CHANGES)
+    Operation::change::<T>(Method::DELETE, id, scope, summary, reply).with_errors(OF_CHANGES)
 }
 
 fn deleted((): &()) -> String {

@@ -12,10 +12,14 @@ pub(super) fn check_failure(reply: &CheckReply) -> Option<String> {
 }
 
 /// Returns the failure message of a bulk command, if any payouts were rejected.
-pub(super) fn count_failure(CountReply { refused, .. }: &CountReply) -> Option<String> {
-    (*refused > 0).then(|| {
+pub(super) fn count_failure(
+    CountReply {
+        refused: rejected, ..
+    }: &CountReply,
+) -> Option<String> {
+    (*rejected > 0).then(|| {
         format!(
-            "{refused} rejected as too late or not allowed: `engine payouts list --list` shows them"
+            "{rejected} rejected as too late or not allowed: `engine payouts list --list` shows them"
         )
     })
 }
@@ -25,7 +29,7 @@ pub(super) fn reconciliation_failure(page: &Page<Reconciliation>) -> Option<Stri
     let differing = page
         .items
         .iter()
-        .find(|it| it.bank.is_some() && !it.agrees)?;
+        .find(|reconciliation| reconciliation.bank.is_some() && !reconciliation.agrees)?;
     Some(format!(
         "the ledger balance of `{}` differs from the bank statement: run `engine payouts check` for possible causes",
         differing.account
@@ -33,37 +37,53 @@ pub(super) fn reconciliation_failure(page: &Page<Reconciliation>) -> Option<Stri
 }
 
 /// Formats a payout as one line that begins with its id.
-pub(super) fn row(it: &Payout) -> String {
-    let (amount, attempt) = (format!("{} {}", it.amount, it.currency), it.attempts.last());
+pub(super) fn row(payout: &Payout) -> String {
+    let (amount, attempt) = (
+        format!("{} {}", payout.amount, payout.currency),
+        payout.attempts.last(),
+    );
     let reason = attempt
         .and_then(|attempt| attempt.reason.as_ref())
         .map(|reason| format!("  ({})", plain(&reason.to_string())));
     let (rail, name) = (
         attempt.map_or("", |attempt| &attempt.rail),
-        it.payee.name.as_deref().unwrap_or_default(),
+        payout.payee.name.as_deref().unwrap_or_default(),
     );
     format!(
         "{}  {:17}  {amount:>16}  {rail}  {}{}\n",
-        it.id,
-        it.status,
+        payout.id,
+        payout.status,
         plain(name),
         reason.unwrap_or_default()
     )
 }
 
-fn attempt(it: &AttemptView) -> String {
-    let mut text = format!("{} on {}: {}", it.end_to_end, it.rail, it.status);
+fn attempt(attempt: &AttemptView) -> String {
+    let mut text = format!(
+        "{} on {}: {}",
+        attempt.end_to_end, attempt.rail, attempt.status
+    );
     let parts = [
-        (it.approvals_missing > 0).then(|| format!("approvals missing: {}", it.approvals_missing)),
-        it.departs.as_ref().map(|time| format!("leaves {time}")),
-        (!it.status.is_unpaid()).then(|| format!("arrives {}", it.arrives)),
-        it.file.as_ref().map(|file| format!("file {file}")),
-        it.fee
+        (attempt.approvals_missing > 0)
+            .then(|| format!("approvals missing: {}", attempt.approvals_missing)),
+        attempt
+            .departs
+            .as_ref()
+            .map(|time| format!("leaves {time}")),
+        (!attempt.status.is_unpaid()).then(|| format!("arrives {}", attempt.arrives)),
+        attempt.file.as_ref().map(|file| format!("file {file}")),
+        attempt
+            .fee
             .0
             .contains(|digit| ('1'..='9').contains(&digit))
-            .then(|| format!("fee {}", it.fee)),
-        it.recall.map(|state| format!("recall {}", word(&state))),
-        it.reason.as_ref().map(|reason| plain(&reason.to_string())),
+            .then(|| format!("fee {}", attempt.fee)),
+        attempt
+            .recall
+            .map(|state| format!("recall {}", word(&state))),
+        attempt
+            .reason
+            .as_ref()
+            .map(|reason| plain(&reason.to_string())),
     ];
     parts
         .into_iter()
@@ -72,31 +92,41 @@ fn attempt(it: &AttemptView) -> String {
     text
 }
 
-pub(super) fn payout(it: &Payout) -> String {
+pub(super) fn payout(payout: &Payout) -> String {
     let mut members = vec![
-        ("id", it.id.clone()),
-        ("status", it.status.to_string()),
-        ("amount", format!("{} {}", it.amount, it.currency)),
+        ("id", payout.id.clone()),
+        ("status", payout.status.to_string()),
+        ("amount", format!("{} {}", payout.amount, payout.currency)),
         (
             "to",
             plain(&format!(
                 "{}, {}",
-                it.payee.name.as_deref().unwrap_or_default(),
-                it.payee.key()
+                payout.payee.name.as_deref().unwrap_or_default(),
+                payout.payee.key()
             )),
         ),
     ];
-    members.extend(it.reference.as_ref().map(|text| ("reference", plain(text))));
-    members.push(("source", it.source.clone()));
-    members.extend(it.attempts.iter().map(|one| ("attempt", attempt(one))));
+    members.extend(
+        payout
+            .reference
+            .as_ref()
+            .map(|text| ("reference", plain(text))),
+    );
+    members.push(("source", payout.source.clone()));
+    members.extend(
+        payout
+            .attempts
+            .iter()
+            .map(|view| ("attempt", attempt(view))),
+    );
     lines(&members)
 }
 
-pub(super) fn file(it: &File) -> String {
-    let (state, name) = (word(&it.state), it.name.as_deref().unwrap_or("-"));
+pub(super) fn file(file: &File) -> String {
+    let (state, name) = (word(&file.state), file.name.as_deref().unwrap_or("-"));
     format!(
         "{}  {state:11}  {}  {} payouts  {} {}  {name}\n",
-        it.id, it.rail, it.payouts, it.total, it.currency
+        file.id, file.rail, file.payouts, file.total, file.currency
     )
 }
 
@@ -133,50 +163,54 @@ pub(super) fn warnings(reply: &CheckReply) -> String {
     }
 }
 
-pub(super) fn line(it: &BankLine) -> String {
-    let said = plain(&format!(
+pub(super) fn line(line: &BankLine) -> String {
+    let description = plain(&format!(
         "{} {}",
-        it.name.as_deref().unwrap_or_default(),
-        it.text
+        line.name.as_deref().unwrap_or_default(),
+        line.text
     ));
     let mut text = format!(
         "{}  {}  {}  {} {}  {}  ({})\n",
-        it.id,
-        it.account,
-        it.date,
-        it.amount,
-        it.currency,
-        said.trim(),
-        it.why
+        line.id,
+        line.account,
+        line.date,
+        line.amount,
+        line.currency,
+        description.trim(),
+        line.why
     );
-    for one in &it.candidates {
+    for candidate in &line.candidates {
         writeln!(
             text,
             "    candidate {}, {}: {}",
-            one.id,
-            one.amount,
-            one.agrees.join(", ")
+            candidate.id,
+            candidate.amount,
+            candidate.agrees.join(", ")
         )
         .expect("a string takes what is written");
     }
     text
 }
 
-pub(super) fn reconciliation(it: &Reconciliation) -> String {
-    let bank = match (&it.bank, it.date) {
+pub(super) fn reconciliation(reconciliation: &Reconciliation) -> String {
+    let bank = match (&reconciliation.bank, reconciliation.date) {
         (Some(bank), Some(date)) => format!(
             "{bank} on {date}: the books {}",
-            if it.agrees { "agree" } else { "differ" }
+            if reconciliation.agrees {
+                "agree"
+            } else {
+                "differ"
+            }
         ),
         _ => "no statement yet".to_owned(),
     };
-    let account = format!("{} ({})", it.account, it.currency);
+    let account = format!("{} ({})", reconciliation.account, reconciliation.currency);
     lines(&[
         ("account", account),
-        ("books", it.books.to_string()),
+        ("books", reconciliation.books.to_string()),
         ("bank", bank),
-        ("in transit", it.in_transit.to_string()),
-        ("suspense", it.suspense.to_string()),
+        ("in transit", reconciliation.in_transit.to_string()),
+        ("suspense", reconciliation.suspense.to_string()),
     ])
 }
 
@@ -193,10 +227,15 @@ impl ImportReply {
                 "created"
             }
         )];
-        for it in &self.departures {
+        for departure in &self.departures {
             all.push(format!(
                 "  {} on {}, {} {}: sent {}, arriving {}",
-                it.payouts, it.rail, it.total, it.currency, it.departs, it.arrives
+                departure.payouts,
+                departure.rail,
+                departure.total,
+                departure.currency,
+                departure.departs,
+                departure.arrives
             ));
         }
         let notes = [

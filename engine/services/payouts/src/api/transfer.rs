@@ -10,15 +10,15 @@ use crate::{
     formats,
     proposer::{Proposer, read},
     store,
-    types::{Answer, tidy_text},
+    types::{Answer, normalize_text},
 };
 use bytes::Bytes;
 use holdfast_api::{
     Consistency, Problem, ProblemKind as P, Query, ReplyBody, Scope,
     call::json_reply,
     table::{
-        Access, BodyLimit, Call, Content, Effect, Head, Kind, Operation, Parameter, Path, Place,
-        Reply, RequestBody, Run,
+        Access, BodyLimit, Call, Content, Effect, Head, Kind, Operation, Parameter,
+        ParameterLocation, Path, Reply, RequestBody, Run,
     },
 };
 use holdfast_tabular::help;
@@ -28,7 +28,7 @@ use serde::de::DeserializeOwned;
 /// The path to which a list of payouts is posted.
 pub const IMPORT_PATH: &str = "/v1/payouts/lists";
 /// The path to which a bank response file is posted.
-pub const ANSWER_PATH: &str = "/v1/payouts/inbox";
+pub const RESPONSE_PATH: &str = "/v1/payouts/inbox";
 /// The path of the payment files. `/<id>/content` under it serves a file's bytes.
 pub const FILES_PATH: &str = "/v1/payouts/files";
 
@@ -99,7 +99,7 @@ const IMPORT: Operation = upload(
     |call| Box::pin(import_list(call)),
 );
 
-const READ_ANSWER: Operation = upload(
+const READ_RESPONSE: Operation = upload(
     [
         "payoutsRead",
         "Import a bank response file; importing it again has no effect",
@@ -112,7 +112,7 @@ const READ_ANSWER: Operation = upload(
         "The file name, used in messages.",
     )],
     Reply::json::<Answer>("The result of the import."),
-    |call| Box::pin(read_answer(call)),
+    |call| Box::pin(read_response(call)),
 );
 
 const CONTENT: Operation = Operation {
@@ -141,17 +141,17 @@ pub(super) const PATHS: &[Path] = &[
         operations: &[IMPORT],
     },
     Path {
-        template: ANSWER_PATH,
+        template: RESPONSE_PATH,
         label: "payouts",
         parameters: &[],
-        operations: &[READ_ANSWER],
+        operations: &[READ_RESPONSE],
     },
     Path {
         template: "/v1/payouts/files/{file}/content",
         label: "payouts",
         parameters: &[Parameter {
             name: "file",
-            place: Place::Path,
+            place: ParameterLocation::Path,
             kind: Kind::Text,
             about: "The file id.",
         }],
@@ -206,26 +206,26 @@ async fn import_list(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem>
     ))
 }
 
-async fn read_answer(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+async fn read_response(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let mut query = Query::parse(call.head.uri.query())?;
     let name = query
         .text("name")?
-        .map(|name| tidy_text(&name))
+        .map(|name| normalize_text(&name))
         .transpose()
-        .map_err(|why| Problem::bad_request(format!("`name`: {why}")))?;
+        .map_err(|reason| Problem::bad_request(format!("`name`: {reason}")))?;
     query.finish()?;
     let bytes = uploaded(&mut call).await?;
-    let (hash, heard) = call
+    let (hash, parsed) = call
         .backend
         .host
         .blocking(move |_| (formats::hash(&bytes), formats::read(&bytes)))
         .await;
-    let heard =
-        heard.map_err(|why| Problem::bad_request(format!("nothing was imported: {why}")))?;
+    let parsed =
+        parsed.map_err(|reason| Problem::bad_request(format!("nothing was imported: {reason}")))?;
     let name = name.unwrap_or_else(|| format!("the answer {hash}"));
     Ok(json_reply(
         &Proposer::new(call.backend, Some(call.caller(&[])?))
-            .answer(hash, &name, heard)
+            .import_response(hash, &name, parsed)
             .await?,
     ))
 }
@@ -236,7 +236,7 @@ async fn content(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let (name, deflated) = read(call.backend, Consistency::Linearizable, move |tables| {
         let file = store::find_file(tables, &id)?;
         file.name
-            .zip(store::content(tables, file.place)?)
+            .zip(store::content(tables, file.row_id)?)
             .ok_or_else(|| conflict("the file has not been written yet"))
     })
     .await?;

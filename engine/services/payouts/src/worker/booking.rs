@@ -3,8 +3,8 @@
 use super::{Books, Movement, Phase, WorkerContext, again_if, words};
 use crate::{
     command::Order,
-    course::Course,
     ids::SPAN,
+    interlock::ControlState,
     proposer::read,
     store::{self, Book, Entry, Step},
 };
@@ -40,7 +40,7 @@ struct Booking<'a> {
 
 impl Task for Booking<'_> {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
-        Box::pin(async { Ok(again_if(self.look().await.map_err(words)?)) })
+        Box::pin(async { Ok(again_if(self.poll().await.map_err(words)?)) })
     }
 
     fn end_term(&mut self) {
@@ -49,7 +49,7 @@ impl Task for Booking<'_> {
 }
 
 impl Booking<'_> {
-    async fn look(&mut self) -> Result<bool, Problem> {
+    async fn poll(&mut self) -> Result<bool, Problem> {
         if !self.is_reviewed {
             self.review().await?;
         }
@@ -65,8 +65,8 @@ impl Booking<'_> {
         let Some(through) = entries.last().map(|entry| entry.sequence) else {
             return Ok(false);
         };
-        let wanted = entries.into_iter().filter(|entry| !entry.is_refused);
-        let (sequences, movements): (Vec<i64>, Vec<Movement>) = wanted
+        let pending = entries.into_iter().filter(|entry| !entry.is_rejected);
+        let (sequences, movements): (Vec<i64>, Vec<Movement>) = pending
             .map(|entry| (entry.sequence, movement(entry)))
             .unzip();
         for Movement {
@@ -87,7 +87,7 @@ impl Booking<'_> {
         self.books.describe(undated).await?;
         self.books.describe_dated(dated).await?;
         let statuses = self.books.book(&movements).await?;
-        let refused = sequences
+        let rejected = sequences
             .into_iter()
             .zip(statuses)
             .filter_map(|(sequence, status)| Some((sequence, status?.to_owned())));
@@ -96,7 +96,7 @@ impl Booking<'_> {
             .propose(Order::Booked {
                 after,
                 through,
-                refused: refused.collect(),
+                refused: rejected.collect(),
             })
             .await?;
         Ok(true)
@@ -108,7 +108,7 @@ impl Booking<'_> {
         let last = read(&self.context.backend, Consistency::Linearizable, |tables| {
             let sql = "SELECT sequence FROM payouts_entries WHERE sequence <= ?1 AND NOT is_refused ORDER BY sequence DESC LIMIT 1";
             let last: Option<i64> =
-                tables.first(sql, [Course::read(tables)?.booked], |row| row.get(0))?;
+                tables.first(sql, [ControlState::read(tables)?.booked], |row| row.get(0))?;
             Ok(last
                 .map(|last| store::entries(tables, last - 1, 1))
                 .transpose()?)
@@ -138,7 +138,7 @@ struct Batch {
 
 impl Batch {
     fn read(tables: Reader<'_>) -> Result<Batch, SqlError> {
-        let after = Course::read(tables)?.booked;
+        let after = ControlState::read(tables)?.booked;
         let mut entries = store::entries(tables, after, AT_ONCE)?;
         // The two corrections of a date share their subject. They must be in one request, or the source could spend
         // the amount in between.
@@ -151,7 +151,7 @@ impl Batch {
 
         let mut undated = Vec::new();
         let mut dated = Vec::new();
-        for entry in entries.iter().filter(|entry| !entry.is_refused) {
+        for entry in entries.iter().filter(|entry| !entry.is_rejected) {
             let date = entry.date(tables)?;
             // The ledger shows a reservation's description for an undated transfer that posts it.
             if entry.step == Step::Post && date.is_none() {

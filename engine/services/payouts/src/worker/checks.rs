@@ -3,7 +3,7 @@
 use super::{Books, ReservationState, WorkerContext};
 use crate::{
     command::{Order, Reservations},
-    course::Course,
+    interlock::ControlState,
     proposer::{Proposer, read},
     store::{self, Attempt, Step, select_attempts},
     upgrade::Upgrade,
@@ -22,15 +22,15 @@ const NOT_UPGRADED: &str = "payouts are sent without the final check until every
 
 /// Enables the checks once every member can apply them. Returns true if they are enabled.
 pub(crate) async fn enable_checks(backend: &Backend) -> Result<bool, Problem> {
-    let course = backend.read_tables(Consistency::Stale, Course::read);
-    if course.await?.has_checks {
+    let control = backend.read_tables(Consistency::Stale, ControlState::read);
+    if control.await?.has_checks {
         return Ok(true);
     }
 
     match backend.tables.require(SINCE).await {
         Ok(()) => {}
         Err(CallError::NotUpgraded) => return Ok(false),
-        Err(error) => return Err(backend.not_carried_out(error)),
+        Err(error) => return Err(backend.not_applied(error)),
     }
     let proposer = Proposer::new(backend, None);
     proposer.propose(Order::EnableChecks).await?;
@@ -39,15 +39,15 @@ pub(crate) async fn enable_checks(backend: &Backend) -> Result<bool, Problem> {
 
 /// Enables the rules of data version 30 once every member can apply them. Returns true if they are enabled.
 pub(crate) async fn upgrade(backend: &Backend) -> Result<bool, Problem> {
-    let course = backend.read_tables(Consistency::Stale, Course::read);
-    if course.await?.is_upgraded {
+    let control = backend.read_tables(Consistency::Stale, ControlState::read);
+    if control.await?.is_upgraded {
         return Ok(true);
     }
 
     match backend.tables.propose::<Upgrade>(None, &()).await {
         Ok(proposed) => Ok(proposed.outcome.map(|()| true)?),
         Err(CallError::NotUpgraded) => Ok(false),
-        Err(error) => Err(backend.not_carried_out(error)),
+        Err(error) => Err(backend.not_applied(error)),
     }
 }
 
@@ -110,9 +110,9 @@ pub(crate) async fn unreserved_in_file(
     file: String,
 ) -> Result<BTreeSet<i64>, Problem> {
     let attempts = read(backend, Consistency::Linearizable, move |tables| {
-        let place = store::find_file(tables, &file)?.place;
+        let row_id = store::find_file(tables, &file)?.row_id;
         let sql = select_attempts!("WHERE a.file = ?1 AND a.status = 3");
-        Ok(tables.all(sql, [place], Attempt::from_row)?)
+        Ok(tables.all(sql, [row_id], Attempt::from_row)?)
     });
     Ok(reservations(books, &attempts.await?).await?.closed)
 }

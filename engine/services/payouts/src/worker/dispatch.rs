@@ -5,9 +5,9 @@ use crate::{
     Mutant,
     apply::AT_ONCE,
     command::{Done, Order},
-    course::Course,
-    course::now,
     formats::Draft,
+    interlock::ControlState,
+    interlock::now,
     proposer::{Proposer, read},
     rails::{self, Terms},
     store::{self, Waiting},
@@ -104,11 +104,11 @@ async fn start_due(context: &WorkerContext) -> Result<bool, Problem> {
         planted!(context.mutant, SilenceIsFailure),
     );
     let (departing, has_tick) = read(&context.backend, Consistency::Stale, move |tables| {
-        let course = Course::read(tables)?;
-        let (mut departing, mut has_tick) = (Vec::new(), course.is_stale(now));
+        let control = ControlState::read(tables)?;
+        let (mut departing, mut has_tick) = (Vec::new(), control.is_stale(now));
         for terms in rails::read(tables)?
             .into_values()
-            .filter(|_| course.brake(now).is_none())
+            .filter(|_| control.pause_reason(now).is_none())
         {
             if terms.scheme.is_ach() || is_planted {
                 has_tick |= is_due(tables, &terms, Status::Sent, now)?
@@ -152,7 +152,7 @@ async fn write_files(context: &WorkerContext) -> Result<bool, String> {
     });
     let (mut has_written, mut fault) = (false, None);
     for file in files.await.map_err(words)? {
-        let (place, id) = (file.place, file.id.clone());
+        let (row_id, id) = (file.row_id, file.id.clone());
         let draft = read(&context.backend, Consistency::Stale, |tables| {
             Ok(Draft::read(tables, file)?)
         })
@@ -162,14 +162,14 @@ async fn write_files(context: &WorkerContext) -> Result<bool, String> {
             Ok((name, deflated)) => {
                 context
                     .proposer()
-                    .carry(Order::Written { file: place, name }, deflated)
+                    .carry(Order::Written { file: row_id, name }, deflated)
                     .await
                     .map_err(words)?;
                 has_written = true;
             }
-            Err(why) => {
+            Err(reason) => {
                 fault = Some(format!(
-                    "{id}: {why}. Run `engine payouts resolve-file {id} withdrawn` to withdraw it"
+                    "{id}: {reason}. Run `engine payouts resolve-file {id} withdrawn` to withdraw it"
                 ))
             }
         }

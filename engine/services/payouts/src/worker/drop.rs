@@ -17,8 +17,8 @@ use url::Url;
 const MAX_BYTES: u64 = 256 << 20;
 
 /// A local or WebDAV directory. Paths within it are `/`-separated. Errors are messages for an operator.
-pub(super) enum Place {
-    Folder(Host, PathBuf),
+pub(super) enum DropDir {
+    Directory(Host, PathBuf),
     Dav(Dav),
 }
 
@@ -28,11 +28,11 @@ pub(super) struct Dav {
     authorization: Option<String>,
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for DropDir {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Place::Folder(_, path) => path.display().fmt(f),
-            Place::Dav(dav) => dav.base.fmt(f),
+            DropDir::Directory(_, path) => path.display().fmt(f),
+            DropDir::Dav(dav) => dav.base.fmt(f),
         }
     }
 }
@@ -73,19 +73,19 @@ async fn on_disk<T: Send + 'static>(
     .await
 }
 
-impl Place {
-    pub fn new(host: &Host, client: &Client, location: &str, section: &DropSection) -> Place {
+impl DropDir {
+    pub fn new(host: &Host, client: &Client, location: &str, section: &DropSection) -> DropDir {
         let Some(base) = Url::parse(location)
             .ok()
             .filter(|_| location.contains("://"))
         else {
-            return Place::Folder(host.clone(), location.into());
+            return DropDir::Directory(host.clone(), location.into());
         };
         let login = section.user.as_ref().zip(section.password.as_ref());
         let authorization = login.map(|(user, password)| {
             format!("Basic {}", BASE64.encode(format!("{user}:{}", password.0)))
         });
-        Place::Dav(Dav {
+        DropDir::Dav(Dav {
             client: client.clone(),
             base,
             authorization,
@@ -93,15 +93,15 @@ impl Place {
     }
 
     /// Creates a subdirectory. The root must already exist, since its absence may indicate a missing mount.
-    pub async fn make_folder(&self, name: &str) -> Result<(), String> {
+    pub async fn make_directory(&self, name: &str) -> Result<(), String> {
         match self {
-            Place::Folder(host, root) => {
+            DropDir::Directory(host, root) => {
                 on_disk(host, (root, ""), |disk, root| disk.list(root)).await?;
                 on_disk(host, (root, name), |disk, path| disk.create_dir(path)).await
             }
             // 405 means that the directory already exists.
-            Place::Dav(dav) => dav
-                .ask("MKCOL", &format!("{name}/"), &[], Bytes::new(), 405)
+            DropDir::Dav(dav) => dav
+                .send("MKCOL", &format!("{name}/"), &[], Bytes::new(), 405)
                 .await
                 .map(drop),
         }
@@ -110,7 +110,7 @@ impl Place {
     /// Writes a new file durably.
     pub async fn put(&self, path: &str, bytes: Bytes) -> Result<(), String> {
         match self {
-            Place::Folder(host, root) => {
+            DropDir::Directory(host, root) => {
                 let write = move |disk: &mut dyn Disk, path: &Path| {
                     let file = disk.open(path, OpenMode::CreateNew)?;
                     let written =
@@ -120,10 +120,10 @@ impl Place {
                 };
                 on_disk(host, (root, path), write).await
             }
-            Place::Dav(dav) => {
-                dav.ask("PUT", path, &[], bytes.clone(), 0).await?;
-                let is_kept = self.get(path).await? == Some(bytes);
-                is_kept
+            DropDir::Dav(dav) => {
+                dav.send("PUT", path, &[], bytes.clone(), 0).await?;
+                let is_stored = self.get(path).await? == Some(bytes);
+                is_stored
                     .then_some(())
                     .ok_or_else(|| format!("the server did not store /{path} as uploaded"))
             }
@@ -133,22 +133,22 @@ impl Place {
     /// Reads a file, or returns `None` if it does not exist.
     pub async fn get(&self, path: &str) -> Result<Option<Bytes>, String> {
         match self {
-            Place::Folder(host, root) => Ok(on_disk(host, (root, path), |disk, path| {
+            DropDir::Directory(host, root) => Ok(on_disk(host, (root, path), |disk, path| {
                 found(read_file(disk, path, MAX_BYTES))
             })
             .await?
             .map(Bytes::from)),
-            Place::Dav(dav) => Ok(dav
-                .ask("GET", path, &[], Bytes::new(), 404)
+            DropDir::Dav(dav) => Ok(dav
+                .send("GET", path, &[], Bytes::new(), 404)
                 .await?
-                .map(|answer| answer.body)),
+                .map(|response| response.body)),
         }
     }
 
     /// Renames a file durably. Returns false if the source does not exist.
     pub async fn rename(&self, from: &str, to: &str) -> Result<bool, String> {
         match self {
-            Place::Folder(host, root) => {
+            DropDir::Directory(host, root) => {
                 let to = root.join(to);
                 let rename = move |disk: &mut dyn Disk, from: &Path| {
                     let is_moved = found(disk.rename(from, &to))?.is_some();
@@ -158,10 +158,10 @@ impl Place {
                 };
                 on_disk(host, (root, from), rename).await
             }
-            Place::Dav(dav) => {
+            DropDir::Dav(dav) => {
                 let to = dav.url(to);
                 Ok(dav
-                    .ask(
+                    .send(
                         "MOVE",
                         from,
                         &[("destination", to.as_str()), ("overwrite", "T")],
@@ -176,25 +176,25 @@ impl Place {
 
     pub async fn remove(&self, path: &str) -> Result<(), String> {
         match self {
-            Place::Folder(host, root) => {
+            DropDir::Directory(host, root) => {
                 on_disk(host, (root, path), |disk, path| found(disk.remove(path)))
                     .await
                     .map(drop)
             }
-            Place::Dav(dav) => dav
-                .ask("DELETE", path, &[], Bytes::new(), 404)
+            DropDir::Dav(dav) => dav
+                .send("DELETE", path, &[], Bytes::new(), 404)
                 .await
                 .map(drop),
         }
     }
 
     /// Lists the names in a directory, sorted. On a local disk, subdirectories are included.
-    pub async fn list(&self, folder: &str) -> Result<Vec<String>, String> {
+    pub async fn list(&self, directory: &str) -> Result<Vec<String>, String> {
         match self {
-            Place::Folder(host, root) => {
-                on_disk(host, (root, folder), |disk, path| disk.list(path)).await
+            DropDir::Directory(host, root) => {
+                on_disk(host, (root, directory), |disk, path| disk.list(path)).await
             }
-            Place::Dav(dav) => dav.list(folder).await,
+            DropDir::Dav(dav) => dav.list(directory).await,
         }
     }
 }
@@ -210,7 +210,7 @@ impl Dav {
     }
 
     /// Sends a request. Returns `None` for the status `harmless`.
-    async fn ask(
+    async fn send(
         &self,
         method: &str,
         path: &str,
@@ -218,7 +218,7 @@ impl Dav {
         body: Bytes,
         harmless: u16,
     ) -> Result<Option<Response>, String> {
-        let failed = |why: &dyn fmt::Display| format!("{method} /{path}: {why}");
+        let failed = |reason: &dyn fmt::Display| format!("{method} /{path}: {reason}");
         let mut request = Request::new(
             Method::from_bytes(method.as_bytes()).expect("a method"),
             self.url(path),
@@ -233,34 +233,34 @@ impl Dav {
                 .header(name, value)
                 .map_err(|error| failed(&error))?;
         }
-        let answer = self
+        let response = self
             .client
             .send(&request, &|_| BodyPolicy::Collect { max: MAX_BYTES })
             .await
             .map_err(|error| failed(&error))?;
-        match answer.head.status {
+        match response.head.status {
             status if status.as_u16() == harmless => Ok(None),
-            status if status.is_success() => Ok(Some(answer)),
+            status if status.is_success() => Ok(Some(response)),
             status => Err(failed(&format_args!("the server returned {status}"))),
         }
     }
 
-    async fn list(&self, folder: &str) -> Result<Vec<String>, String> {
-        const WANTED: &str = r#"<?xml version="1.0"?><propfind xmlns="DAV:"><prop><resourcetype/></prop></propfind>"#;
+    async fn list(&self, directory: &str) -> Result<Vec<String>, String> {
+        const PROPFIND_BODY: &str = r#"<?xml version="1.0"?><propfind xmlns="DAV:"><prop><resourcetype/></prop></propfind>"#;
         let (path, headers) = (
-            if folder.is_empty() {
+            if directory.is_empty() {
                 String::new()
             } else {
-                format!("{folder}/")
+                format!("{directory}/")
             },
             [("depth", "1"), ("content-type", "application/xml")],
         );
-        let answer = self
-            .ask("PROPFIND", &path, &headers, WANTED.into(), 0)
+        let reply = self
+            .send("PROPFIND", &path, &headers, PROPFIND_BODY.into(), 0)
             .await?
-            .map(|answer| answer.body)
+            .map(|reply| reply.body)
             .unwrap_or_default();
-        let text = holdfast_xml::decode_lenient(&answer);
+        let text = holdfast_xml::decode_lenient(&reply);
         let listing = Parser::new(&text, Options::STRICT)
             .and_then(Parser::finish)
             .map_err(|error| format!("invalid WebDAV directory listing: {error}"))?;

@@ -6,13 +6,15 @@
 //! 4. A marker without its copy proves that the rename happened. A node that sees neither has a different outbox, and
 //!    takes no action.
 
-use super::{BREATH, LOOK, WorkerContext, again_if, drop::Place, unreserved_in_file, words};
+use super::{
+    BREATH, POLL_INTERVAL, WorkerContext, again_if, drop::DropDir, unreserved_in_file, words,
+};
 use crate::{
     Mutant,
     command::Order,
-    course::Course,
-    course::now,
     formats,
+    interlock::ControlState,
+    interlock::now,
     proposer::read,
     store::{self, FileRow},
     types::FileState,
@@ -39,7 +41,7 @@ pub(super) struct Serves {
     pub others: Vec<String>,
 }
 
-pub(super) async fn run(context: WorkerContext, instance: String, outbox: Place, serves: Serves) {
+pub(super) async fn run(context: WorkerContext, instance: String, outbox: DropDir, serves: Serves) {
     let subject = format!("the outbox {outbox}");
     let random = context.backend.host.rng(&subject);
     let mut handover = Handover {
@@ -52,7 +54,7 @@ pub(super) async fn run(context: WorkerContext, instance: String, outbox: Place,
         retracted: None,
         is_ready: false,
     };
-    let schedule = Schedule::on_every_node("payouts-outbox", LOOK)
+    let schedule = Schedule::on_every_node("payouts-outbox", POLL_INTERVAL)
         .instance(&instance)
         .woken_by(context.backend.tables.changed_for("payouts"), BREATH);
     context.run(schedule, &subject, &mut handover).await;
@@ -61,7 +63,7 @@ pub(super) async fn run(context: WorkerContext, instance: String, outbox: Place,
 struct Handover<'a> {
     context: &'a WorkerContext,
     subject: &'a str,
-    outbox: Place,
+    outbox: DropDir,
     serves: Serves,
     random: ChaCha8Rng,
     /// The time at which each waiting file was first seen or last tried.
@@ -75,7 +77,7 @@ struct Handover<'a> {
 impl Task for Handover<'_> {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
         Box::pin(async {
-            let result = self.context.watched(self.subject, self.look()).await;
+            let result = self.context.watched(self.subject, self.poll()).await;
             self.is_ready &= result.is_ok();
             Ok(again_if(result?))
         })
@@ -83,9 +85,9 @@ impl Task for Handover<'_> {
 }
 
 impl Handover<'_> {
-    async fn look(&mut self) -> Result<bool, String> {
+    async fn poll(&mut self) -> Result<bool, String> {
         if !self.is_ready {
-            self.outbox.make_folder(STAGING).await?;
+            self.outbox.make_directory(STAGING).await?;
             self.is_ready = true;
         }
         self.retract().await?;
@@ -95,13 +97,13 @@ impl Handover<'_> {
             loop {
                 let (files, is_paused) = self.waiting(state, after).await?;
                 let Some(last) = files.last() else { break };
-                after = last.place;
+                after = last.row_id;
                 for file in files
                     .into_iter()
                     .filter(|file| !is_paused || file.recalls.is_some())
                 {
                     let Serves { account, others } = &self.serves;
-                    let since = *self.seen.entry(file.place).or_insert(host.now());
+                    let since = *self.seen.entry(file.row_id).or_insert(host.now());
                     let is_own = account
                         .as_ref()
                         .map_or(!others.contains(&file.account.id), |own| {
@@ -109,11 +111,11 @@ impl Handover<'_> {
                         });
                     let is_turn =
                         is_own && (self.context.leads() || host.now().since(since) >= HEAD_START);
-                    seen.insert(file.place, if is_turn { host.now() } else { since });
+                    seen.insert(file.row_id, if is_turn { host.now() } else { since });
                     has_worked |= match state {
                         _ if !is_turn => false,
-                        FileState::Staged => self.finish(file.place).await?,
-                        _ => self.stage(&file).await? && self.finish(file.place).await?,
+                        FileState::Staged => self.finish(file.row_id).await?,
+                        _ => self.stage(&file).await? && self.finish(file.row_id).await?,
                     };
                 }
             }
@@ -157,7 +159,7 @@ impl Handover<'_> {
         let files = read(&self.context.backend, Consistency::Stale, move |tables| {
             Ok((
                 store::files_in(tables, state, after, PAGE)?,
-                Course::read(tables)?.brake(now).is_some(),
+                ControlState::read(tables)?.pause_reason(now).is_some(),
             ))
         });
         files.await.map_err(words)
@@ -165,19 +167,19 @@ impl Handover<'_> {
 
     /// Stages a copy and proposes its token for the file. Returns true if the claim won.
     async fn stage(&mut self, file: &FileRow) -> Result<bool, String> {
-        let place = file.place;
+        let row_id = file.row_id;
         let backend = &self.context.backend;
-        let held = backend.read_tables(Consistency::Stale, move |tables| {
-            store::held_in_file(tables, place)
+        let on_hold = backend.read_tables(Consistency::Stale, move |tables| {
+            store::on_hold_in_file(tables, row_id)
         });
-        if held.await.map_err(words)?.is_some() {
+        if on_hold.await.map_err(words)?.is_some() {
             return Ok(false);
         }
         let unreserved = unreserved_in_file(backend, &*self.context.books, file.id.clone());
         let unreserved = unreserved.await.map_err(words)?;
 
         let deflated = read(&self.context.backend, Consistency::Stale, move |tables| {
-            Ok(store::content(tables, place)?)
+            Ok(store::content(tables, row_id)?)
         })
         .await
         .map_err(words)?;
@@ -191,10 +193,10 @@ impl Handover<'_> {
             Bytes::from(bytes.map_err(|error| format!("file {} is corrupt: {error}", file.id))?);
         let token = format!("{}.{:016x}", file.id, self.random.next_u64());
         let (copy, marker) = paths(&token);
-        if let Err(why) = self.outbox.put(&copy, bytes).await {
+        if let Err(reason) = self.outbox.put(&copy, bytes).await {
             // A partial copy may be filling the disk.
             let _ = self.outbox.remove(&copy).await;
-            return Err(why);
+            return Err(reason);
         }
         self.outbox.put(&marker, Bytes::from_static(b"\n")).await?;
         if planted!(self.context.mutant, HandedInOneStep) {
@@ -203,7 +205,7 @@ impl Handover<'_> {
                 .await?;
         }
         let claim = Order::Staged {
-            file: place,
+            file: row_id,
             round: file.round,
             token,
             unreserved,
@@ -224,11 +226,11 @@ impl Handover<'_> {
     }
 
     /// Moves the winning copy into the outbox. Returns true if it has been delivered, now or earlier.
-    async fn finish(&self, place: i64) -> Result<bool, String> {
+    async fn finish(&self, row_id: i64) -> Result<bool, String> {
         let file = read(
             &self.context.backend,
             Consistency::Linearizable,
-            move |tables| Ok(store::file(tables, place)?),
+            move |tables| Ok(store::file(tables, row_id)?),
         );
         let FileRow {
             state: FileState::Staged,
@@ -256,13 +258,13 @@ impl Handover<'_> {
         if moved != Ok(true) && (is_left(&copy) || !is_left(&marker)) {
             return moved;
         }
-        if moved.is_err() && matches!(self.outbox, Place::Folder(..)) {
+        if moved.is_err() && matches!(self.outbox, DropDir::Directory(..)) {
             return moved;
         }
         self.context
             .proposer()
             .propose(Order::HandedOver {
-                file: place,
+                file: row_id,
                 token: token.clone(),
             })
             .await

@@ -1,7 +1,7 @@
 //! Delivers events to webhooks at least once, and in order per payout. Each webhook has its own cursor in the event
 //! list.
 
-use super::{LOOK, Owned, WorkerContext, again_if, words};
+use super::{Owned, POLL_INTERVAL, WorkerContext, again_if, words};
 use crate::{
     command::Order,
     ids,
@@ -65,7 +65,11 @@ async fn serve(context: WorkerContext, client: Client, id: String) {
     };
     let schedule = context.on_leader("payouts-webhook").instance(&id);
     context
-        .run(schedule.backoff(LOOK, MAX_PAUSE), &subject(&id), &mut task)
+        .run(
+            schedule.backoff(POLL_INTERVAL, MAX_PAUSE),
+            &subject(&id),
+            &mut task,
+        )
         .await;
 }
 
@@ -84,7 +88,7 @@ impl Task for Delivery<'_> {
             match deliver(self.context, &self.client, self.id, &mut self.arrived).await {
                 Ok(has_posted) => Ok(again_if(has_posted)),
                 Err(error) if self.arrived.len() == before => Err(error.into()),
-                Err(error) => Err(TaskError::from(error).retry_after(LOOK)),
+                Err(error) => Err(TaskError::from(error).retry_after(POLL_INTERVAL)),
             }
         })
     }
@@ -105,9 +109,9 @@ async fn deliver(
         ) else {
             return Ok(None);
         };
-        let wanted = hook.events.clone().unwrap_or_default();
+        let subscribed = hook.events.clone().unwrap_or_default();
         let (events, last) = view::events(tables, after, PAGE, |status| {
-            wanted.is_empty() || wanted.contains(&status)
+            subscribed.is_empty() || subscribed.contains(&status)
         })?;
         Ok((last > after).then_some((hook, after, events, last)))
     });
@@ -174,7 +178,7 @@ async fn post_all(
         };
         match sent {
             Ok(()) => posted.push(event.sequence),
-            Err(why) => return (posted, Some(why)),
+            Err(reason) => return (posted, Some(reason)),
         }
     }
     (posted, None)

@@ -3,19 +3,19 @@
 //! A complete file is first renamed into a private directory, since the bank may reuse its name for the next one. It
 //! leaves that directory only once all its facts are in the log.
 
-use super::{LOOK, WorkerContext, drop::Place, words};
+use super::{POLL_INTERVAL, WorkerContext, drop::DropDir, words};
 use crate::{
     Mutant,
-    formats::{self, Heard, Response},
+    formats::{self, ParsedResponse, Response},
 };
 use holdfast_host::{BoxFuture, Moment};
 use holdfast_planted::planted;
 use holdfast_replica::tasks::{Next, Schedule, Task, TaskError, TaskResult};
 use std::{collections::BTreeMap, time::Duration};
 
-const TAKEN: &str = ".taken";
+const CLAIMED: &str = ".taken";
 const READ: &str = "read";
-const REFUSED: &str = "refused";
+const REJECTED: &str = "refused";
 /// The suffixes of files that are still being uploaded.
 const UNFINISHED: [&str; 6] = [
     ".part",
@@ -32,7 +32,7 @@ const SELDOM: Duration = Duration::from_secs(5);
 /// The length to which a file name is truncated, in bytes.
 const MAX_NAME: usize = 200;
 
-pub(super) async fn run(context: WorkerContext, instance: String, inbox: Place) {
+pub(super) async fn run(context: WorkerContext, instance: String, inbox: DropDir) {
     let subject = format!("the inbox {inbox}");
     let mut reader = Inbox {
         context: &context,
@@ -48,7 +48,7 @@ pub(super) async fn run(context: WorkerContext, instance: String, inbox: Place) 
 struct Inbox<'a> {
     context: &'a WorkerContext,
     subject: &'a str,
-    inbox: Place,
+    inbox: DropDir,
     /// Unparsable files, each with its hash and the time at which that hash was first seen.
     unread: BTreeMap<String, (String, Moment)>,
     /// Whether the inbox's subdirectories exist.
@@ -61,12 +61,12 @@ type Opened = (String, Result<Response, String>);
 impl Task for Inbox<'_> {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
         Box::pin(async {
-            let result = self.context.watched(self.subject, self.look()).await;
+            let result = self.context.watched(self.subject, self.poll()).await;
             self.is_ready &= result.is_ok();
 
             // One bad file must not delay the others, so there is no backoff.
-            let is_eager = self.context.leads() && matches!(self.inbox, Place::Folder(..));
-            let delay = if is_eager { LOOK } else { SELDOM };
+            let is_eager = self.context.leads() && matches!(self.inbox, DropDir::Directory(..));
+            let delay = if is_eager { POLL_INTERVAL } else { SELDOM };
             result.map_err(|error| TaskError::from(error).retry_after(delay))?;
             Ok(Next::After(delay))
         })
@@ -75,16 +75,16 @@ impl Task for Inbox<'_> {
 
 impl Inbox<'_> {
     /// Processes all files. A failure in one does not block the others.
-    async fn look(&mut self) -> Result<(), String> {
+    async fn poll(&mut self) -> Result<(), String> {
         if !self.is_ready {
-            for folder in [TAKEN, READ, REFUSED] {
-                self.inbox.make_folder(folder).await?;
+            for directory in [CLAIMED, READ, REJECTED] {
+                self.inbox.make_directory(directory).await?;
             }
             self.is_ready = true;
         }
         let mut outcome = Ok(());
-        for taken in self.inbox.list(TAKEN).await? {
-            outcome = outcome.and(self.take_in(&taken, None).await);
+        for claimed in self.inbox.list(CLAIMED).await? {
+            outcome = outcome.and(self.take_in(&claimed, None).await);
         }
         let mut names = self.inbox.list("").await?;
         names.retain(|name| {
@@ -96,7 +96,7 @@ impl Inbox<'_> {
         self.unread.retain(|name, _| names.contains(name));
         for name in names
             .iter()
-            .filter(|name| ![READ, REFUSED].contains(&name.as_str()))
+            .filter(|name| ![READ, REJECTED].contains(&name.as_str()))
         {
             outcome = outcome.and(self.take(name).await);
         }
@@ -118,10 +118,10 @@ impl Inbox<'_> {
     }
 
     async fn take(&mut self, name: &str) -> Result<(), String> {
-        let Some((hash, heard)) = self.open(name, None).await? else {
+        let Some((hash, parsed)) = self.open(name, None).await? else {
             return Ok(());
         };
-        if heard.is_err() {
+        if parsed.is_err() {
             let now = self.context.backend.host.now();
             let since = self
                 .unread
@@ -133,45 +133,49 @@ impl Inbox<'_> {
                 return Ok(());
             }
         }
-        let taken = format!("{hash}-{}", &name[..name.floor_char_boundary(MAX_NAME)]);
-        match self.inbox.rename(name, &format!("{TAKEN}/{taken}")).await? {
-            true => self.take_in(&taken, Some((hash, heard))).await,
+        let claimed = format!("{hash}-{}", &name[..name.floor_char_boundary(MAX_NAME)]);
+        match self
+            .inbox
+            .rename(name, &format!("{CLAIMED}/{claimed}"))
+            .await?
+        {
+            true => self.take_in(&claimed, Some((hash, parsed))).await,
             false => Ok(()),
         }
     }
 
-    async fn take_in(&self, taken: &str, known: Option<Opened>) -> Result<(), String> {
-        let path = format!("{TAKEN}/{taken}");
-        let Some((hash, heard)) = self.open(&path, known).await? else {
+    async fn take_in(&self, claimed: &str, known: Option<Opened>) -> Result<(), String> {
+        let path = format!("{CLAIMED}/{claimed}");
+        let Some((hash, parsed)) = self.open(&path, known).await? else {
             return Ok(());
         };
-        let name = taken.split_once('-').map_or(taken, |(_, name)| name);
-        let target = format!("{}/{taken}", if heard.is_ok() { READ } else { REFUSED });
-        let heard = heard.unwrap_or_else(|why| {
-            Response::Facts(Heard {
+        let name = claimed.split_once('-').map_or(claimed, |(_, name)| name);
+        let target = format!("{}/{claimed}", if parsed.is_ok() { READ } else { REJECTED });
+        let parsed = parsed.unwrap_or_else(|reason| {
+            Response::Facts(ParsedResponse {
                 format: "refused".to_owned(),
                 facts: Vec::new(),
                 faults: vec![format!(
-                    "nothing of it was used: {why}. It lies in the inbox as {target}"
+                    "nothing of it was used: {reason}. It lies in the inbox as {target}"
                 )],
             })
         });
         if planted!(self.context.mutant, AnswerMovedFirst) {
             self.inbox.rename(&path, &target).await?;
         }
-        let answer = self
+        let response = self
             .context
             .proposer()
-            .answer(hash, name, heard)
+            .import_response(hash, name, parsed)
             .await
             .map_err(words)?;
         tracing::info!(
             name,
-            answer.format,
-            answer.facts,
-            answer.new,
-            answer.unmatched,
-            faults = answer.faults.len(),
+            response.format,
+            response.facts,
+            response.new,
+            response.unmatched,
+            faults = response.faults.len(),
             "imported a bank response file"
         );
         self.inbox.rename(&path, &target).await.map(drop)

@@ -32,7 +32,7 @@ use std::{
 };
 
 /// The maximum and minimum interval between polls of the tables.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const BREATH: Duration = Duration::from_millis(10);
 /// The time after which a poll that is still running counts as one failure.
 const HANGING: Duration = Duration::from_secs(20);
@@ -137,21 +137,24 @@ pub struct WorkerFailures(Arc<Mutex<BTreeMap<String, (String, u32)>>>);
 
 impl WorkerFailures {
     /// The number of consecutive failures after which a failure is reported.
-    const TOLD_AT: u32 = 3;
+    const REPORT_THRESHOLD: u32 = 3;
 
     fn note(&self, subject: &str, outcome: Result<(), String>) {
         let mut all = self.0.lock().expect("no holder panics");
         let previous = all.remove(subject);
-        if let Err(why) = outcome {
+        if let Err(reason) = outcome {
             let times = previous.map_or(1, |(_, times)| times.saturating_add(1));
-            all.insert(subject.to_owned(), (why, times));
+            all.insert(subject.to_owned(), (reason, times));
         }
     }
 
     pub(crate) fn all(&self) -> Vec<String> {
         let all = self.0.lock().expect("no holder panics");
-        let told = all.iter().filter(|(_, (_, times))| *times >= Self::TOLD_AT);
-        told.map(|(subject, (why, _))| format!("{subject} fails: {why}"))
+        let reported = all
+            .iter()
+            .filter(|(_, (_, times))| *times >= Self::REPORT_THRESHOLD);
+        reported
+            .map(|(subject, (reason, _))| format!("{subject} fails: {reason}"))
             .collect()
     }
 }
@@ -233,7 +236,7 @@ impl Worker {
             tasks: Vec::new(),
             webhooks: BTreeMap::new(),
         };
-        let schedule = Schedule::on_every_node("payouts", LOOK);
+        let schedule = Schedule::on_every_node("payouts", POLL_INTERVAL);
         Ok(Some(Worker {
             _task: Owned(schedule.spawn(&backend.host, backend.tables.replica(), starter)),
         }))
@@ -279,17 +282,17 @@ impl Starter {
             host.spawn("payouts-checks", checks::run(context.clone())),
             host.spawn("payouts-dispatch", dispatch::run(context.clone())),
         ];
-        for (account, place) in self.section.drops() {
+        for (account, drop_section) in self.section.drops() {
             let open = |location: &Option<String>| {
-                Some(drop::Place::new(
+                Some(drop::DropDir::new(
                     host,
                     &self.dav,
                     location.as_ref()?,
-                    &place,
+                    &drop_section,
                 ))
             };
             let instance = account.as_deref().unwrap_or("default").to_owned();
-            if let Some(outbox) = open(&place.outbox) {
+            if let Some(outbox) = open(&drop_section.outbox) {
                 let serves = handover::Serves {
                     account,
                     others: self.section.accounts.keys().cloned().collect(),
@@ -297,7 +300,7 @@ impl Starter {
                 let task = handover::run(context.clone(), instance.clone(), outbox, serves);
                 tasks.push(host.spawn("payouts-outbox", task));
             }
-            if let Some(inbox) = open(&place.inbox) {
+            if let Some(inbox) = open(&drop_section.inbox) {
                 tasks.push(host.spawn(
                     "payouts-inbox",
                     inbox::run(context.clone(), instance, inbox),
@@ -319,7 +322,8 @@ impl WorkerContext {
 
     /// Returns the schedule for a leader-only task that wakes on table changes.
     fn on_leader(&self, name: &'static str) -> Schedule {
-        Schedule::on_leader(name, LOOK).woken_by(self.backend.tables.changed_for("payouts"), BREATH)
+        Schedule::on_leader(name, POLL_INTERVAL)
+            .woken_by(self.backend.tables.changed_for("payouts"), BREATH)
     }
 
     /// Drives a task. Its repeated failures raise an alarm about `subject`.
@@ -335,10 +339,10 @@ impl WorkerContext {
 
     /// Runs a poll, and records failures while it hangs. It is not cancelled, since the disk operation would continue
     /// anyway.
-    async fn watched<T>(&self, subject: &str, look: impl Future<Output = T>) -> T {
-        let mut look = std::pin::pin!(look);
+    async fn watched<T>(&self, subject: &str, poll: impl Future<Output = T>) -> T {
+        let mut poll = std::pin::pin!(poll);
         loop {
-            match self.backend.host.timeout(HANGING, &mut look).await {
+            match self.backend.host.timeout(HANGING, &mut poll).await {
                 Ok(outcome) => return outcome,
                 Err(_) => self.failures.note(subject, Err("it has been blocked for a minute or more. Check for a hung disk or server, or a named pipe among its files".to_owned())),
             }

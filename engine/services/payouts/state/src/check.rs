@@ -6,8 +6,8 @@
 
 use crate::{
     command::PayoutSpec,
-    course::Course,
     ids::{self, SPAN},
+    interlock::ControlState,
     store::{self, Attempt, Ordered, kind},
     types::{Notice, Payee, Recipient, Status},
 };
@@ -100,7 +100,7 @@ fn outstanding_debit(tables: Reader<'_>, attempt: &Attempt) -> Result<Option<Str
         return Ok(None);
     }
 
-    let attempts = store::attempts_of(tables, attempt.place())?;
+    let attempts = store::attempts_of(tables, attempt.payout_row_id())?;
     let paid = attempts
         .iter()
         .find(|other| other.id != attempt.id && other.may_be_paid());
@@ -152,13 +152,13 @@ pub struct Candidate<'a> {
 
 /// Returns the index keys for payouts with the same account, amount and reference. They are persisted, so they must not
 /// change.
-pub(crate) fn bill_keys(spec: &PayoutSpec, payee: &Payee, course: &Course) -> Vec<String> {
+pub(crate) fn bill_keys(spec: &PayoutSpec, payee: &Payee, control: &ControlState) -> Vec<String> {
     let Some(reference) = &spec.reference else {
         return Vec::new();
     };
     let mut literal = reference.to_ascii_lowercase();
     literal.retain(|letter| letter.is_ascii_alphanumeric() || !letter.is_ascii());
-    let number = bill_number(reference).filter(|number| course.is_upgraded && *number != literal);
+    let number = bill_number(reference).filter(|number| control.is_upgraded && *number != literal);
 
     let key = |text: String| {
         ids::hashed(&[
@@ -212,34 +212,34 @@ pub fn duplicate(
     tables: Reader<'_>,
     candidate: &Candidate<'_>,
 ) -> Result<Option<String>, SqlError> {
-    let course = Course::read(tables)?;
-    let own_place = candidate.id / SPAN;
-    let mut places: Vec<i64> = Vec::new();
-    for key in bill_keys(&candidate.ordered.spec, candidate.payee, &course) {
+    let control = ControlState::read(tables)?;
+    let own_row_id = candidate.id / SPAN;
+    let mut row_ids: Vec<i64> = Vec::new();
+    for key in bill_keys(&candidate.ordered.spec, candidate.payee, &control) {
         let mut indexed: Vec<i64> = store::note(tables, kind::BILL, &key)?.unwrap_or_default();
-        indexed.retain(|place| !places.contains(place));
-        places.extend(indexed);
+        indexed.retain(|row_id| !row_ids.contains(row_id));
+        row_ids.extend(indexed);
     }
 
-    for place in places.into_iter().filter(|place| *place != own_place) {
-        let attempts = store::attempts_of(tables, place)?;
+    for row_id in row_ids.into_iter().filter(|row_id| *row_id != own_row_id) {
+        let attempts = store::attempts_of(tables, row_id)?;
         let Some(other) = attempts.iter().rfind(|other| other.may_be_paid()) else {
             continue;
         };
-        let is_later = place > own_place;
+        let is_later = row_id > own_row_id;
         let is_approved_copy =
             candidate.id % SPAN == 1 && other.more.holds.contains(&Hold::Duplicate);
         if is_later && (other.status < Status::Batched || is_approved_copy) {
             continue;
         }
 
-        let ordered = store::ordered(tables, place)?;
+        let ordered = store::ordered(tables, row_id)?;
         let pair = if is_later {
             [candidate.ordered, &ordered]
         } else {
             [&ordered, candidate.ordered]
         };
-        if is_same_bill(pair, (candidate.arrives - other.arrives).abs(), &course) {
+        if is_same_bill(pair, (candidate.arrives - other.arrives).abs(), &control) {
             return Ok(Some(format!(
                 "the payout `{}` ({}) has the same account, amount and reference",
                 ordered.spec.id.unwrap_or_default(),
@@ -252,7 +252,7 @@ pub fn duplicate(
 
 /// Distinguishes a duplicate from a recurring payment such as rent, given two payouts with the same account, amount and
 /// reference.
-fn is_same_bill([first, second]: [&Ordered; 2], days_apart: i64, course: &Course) -> bool {
+fn is_same_bill([first, second]: [&Ordered; 2], days_apart: i64, control: &ControlState) -> bool {
     let is_new_run =
         first.list.is_some() && second.spec.run.is_some() && second.spec.run != first.spec.run;
     if is_new_run {
@@ -263,7 +263,7 @@ fn is_same_bill([first, second]: [&Ordered; 2], days_apart: i64, course: &Course
     let is_labelled = |ordered: &Ordered| ordered.spec.reference.as_deref().is_some_and(names_bill);
     let signs = [
         reference.bytes().filter(u8::is_ascii_digit).count() >= MIN_BILL_DIGITS
-            || course.is_upgraded && (is_labelled(first) || is_labelled(second)),
+            || control.is_upgraded && (is_labelled(first) || is_labelled(second)),
         days_apart < MIN_RECURRENCE_DAYS,
         first.list != second.list && (first.has_derived_id() || second.has_derived_id()),
     ];

@@ -12,12 +12,12 @@ pub enum Fact {
     /// A status for one attempt.
     Attempt {
         about: About,
-        news: News,
+        news: BankStatus,
     },
     /// A status for all unfinished attempts in the file with this id.
     File {
         id: String,
-        news: News,
+        news: BankStatus,
     },
     /// The recipient's bank requests corrected details. `other` is a change that cannot be applied automatically.
     Corrected {
@@ -82,7 +82,7 @@ pub struct AchEntry {
 /// The state of an attempt at the bank.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum News {
+pub enum BankStatus {
     /// The bank has received the order.
     Received,
     Accepted,
@@ -90,21 +90,21 @@ pub enum News {
     Settled,
     /// The recipient's account was credited.
     Credited,
-    Rejected(Refused),
-    Returned(Refused),
+    Rejected(Rejection),
+    Returned(Rejection),
 }
 
 /// The reason for a rejection or a return, and its classification.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Refused {
+pub struct Rejection {
     pub reason: Reason,
     pub cause: Cause,
 }
 
-impl Refused {
+impl Rejection {
     /// Creates a reason with no code and no specific cause.
-    pub fn words(text: impl Into<String>) -> Refused {
-        Refused {
+    pub fn words(text: impl Into<String>) -> Rejection {
+        Rejection {
             reason: Reason::words(text),
             cause: Cause::Other,
         }
@@ -143,7 +143,7 @@ pub struct Line {
     pub is_charge: bool,
     /// The reason, if the bank marks the line as a return.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub returned: Option<Refused>,
+    pub returned: Option<Rejection>,
     /// The end-to-end ids that the line refers to.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ends: Vec<String>,

@@ -14,10 +14,10 @@
 pub mod apply;
 pub mod check;
 pub mod command;
-pub mod course;
 pub mod fact;
 pub mod formats;
 pub mod ids;
+pub mod interlock;
 pub mod mutant;
 pub mod plan;
 pub mod rails;

@@ -3,8 +3,8 @@
 
 use crate::{
     command::{Applied, PayoutSpec, conflict, invalid, not_found},
-    course::Course,
     ids,
+    interlock::ControlState,
     rails::{self, MAX_RECORDS, Rails, Slot, Terms, Timetable},
     store,
     types::{Notice, Payee, Recipient, Rule, Scheme, Speed},
@@ -35,9 +35,9 @@ pub struct Planner<'a> {
     pub timetable: Timetable,
     /// Whether any notice exists, so that an account may be blocked.
     pub has_notices: bool,
-    /// See [`Course::has_checks`].
+    /// See [`ControlState::has_checks`].
     pub has_checks: bool,
-    /// See [`Course::is_upgraded`].
+    /// See [`ControlState::is_upgraded`].
     is_upgraded: bool,
 }
 
@@ -54,13 +54,13 @@ pub fn check_reference(payee: &Payee, reference: Option<&str>) -> Result<(), &'s
 
 impl<'a> Planner<'a> {
     pub fn new(tables: Reader<'a>, timetable: Timetable) -> Result<Planner<'a>, SqlError> {
-        let course = Course::read(tables)?;
+        let control = ControlState::read(tables)?;
         Ok(Planner {
             rails: rails::read(tables)?,
             rules: store::records(tables, "", MAX_RECORDS)?,
             has_notices: !store::records::<Notice>(tables, "", 1)?.is_empty(),
-            has_checks: course.has_checks,
-            is_upgraded: course.is_upgraded,
+            has_checks: control.has_checks,
+            is_upgraded: control.is_upgraded,
             tables,
             timetable,
         })
@@ -69,10 +69,10 @@ impl<'a> Planner<'a> {
     /// Returns the row id of the existing payout with this id. Fails if the id belongs to a different payout.
     pub fn known(&self, spec: &PayoutSpec) -> Applied<Option<i64>> {
         let Some(id) = &spec.id else { return Ok(None) };
-        let Some(place) = store::place_of(self.tables, &ids::code(id))? else {
+        let Some(row_id) = store::row_id_of(self.tables, &ids::code(id))? else {
             return Ok(None);
         };
-        let known = store::ordered(self.tables, place)?.spec;
+        let known = store::ordered(self.tables, row_id)?.spec;
         let known_id = known.id.as_deref().unwrap_or_default();
         if self.has_checks && !ids::is_repetition(known_id, id) {
             return Err(conflict(format!(
@@ -98,7 +98,7 @@ impl<'a> Planner<'a> {
             Some((member, _)) => Err(conflict(format!(
                 "payout `{id}` already exists with a different {member}"
             ))),
-            None => Ok(Some(place)),
+            None => Ok(Some(row_id)),
         }
     }
 
@@ -185,19 +185,19 @@ impl<'a> Planner<'a> {
             }),
         };
         let Some((terms, slot)) = best else {
-            let why = offered.filter_map(|terms| {
+            let reason = offered.filter_map(|terms| {
                 Some(format!(
                     "`{}` {}",
                     terms.rail.id,
                     self.slot(terms, spec, &payee).err()?
                 ))
             });
-            return Err(invalid(match why.collect::<Vec<_>>().join("; ") {
-                why if why.is_empty() => {
+            return Err(invalid(match reason.collect::<Vec<_>>().join("; ") {
+                reason if reason.is_empty() => {
                     "no rail is configured: see `engine payouts set-account` and `set-rail`"
                         .to_owned()
                 }
-                why => format!("no rail can send this payout: {why}"),
+                reason => format!("no rail can send this payout: {reason}"),
             }));
         };
         Ok(Plan {

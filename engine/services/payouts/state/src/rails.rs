@@ -140,7 +140,7 @@ pub fn read(tables: Reader<'_>) -> Result<Rails, SqlError> {
          }| {
             let account = accounts
                 .iter()
-                .find(|one| Some(one.id()) == rail.account.as_deref())?;
+                .find(|account| Some(account.id()) == rail.account.as_deref())?;
             Some((
                 rail.id.clone(),
                 Terms::of(rail, options, account.clone()).ok()?,
@@ -160,7 +160,7 @@ impl Terms {
             amount.as_ref().map_or(Ok(usual), |amount| {
                 amount
                     .minor(currency)
-                    .map_err(|why| format!("`{name}`: {why}"))
+                    .map_err(|reason| format!("`{name}`: {reason}"))
             })
         };
         let lack = match scheme {
@@ -203,7 +203,7 @@ impl Terms {
             return Err(lack.to_owned());
         }
         // An amount in an ACH file has ten digits.
-        let most = if scheme.is_ach() {
+        let limit = if scheme.is_ach() {
             9_999_999_999
         } else {
             MAX_AMOUNT / i64::from(MAX_FILE_SIZE)
@@ -212,7 +212,7 @@ impl Terms {
             options,
             cost: amount("cost", &rail.cost, 0)?,
             fee: amount("fee", &rail.fee, 0)?,
-            max_amount: amount("max_amount", &rail.max_amount, most)?.min(most),
+            max_amount: amount("max_amount", &rail.max_amount, limit)?.min(limit),
             daily_limit: amount("daily_limit", &rail.daily_limit, i64::MAX)?,
             rail,
             account,
@@ -233,7 +233,7 @@ impl Terms {
 
     /// Returns the reason why the rail cannot send a payout, if any.
     pub fn obstacle(&self, payee: &Payee, amount: i64, currency: Currency) -> Option<String> {
-        let (scheme, most) = (self.scheme, self.max_amount.min(self.daily_limit));
+        let (scheme, limit) = (self.scheme, self.max_amount.min(self.daily_limit));
         let iban = payee.iban.as_deref();
         let is_at_home = || match (iban, &self.account.iban) {
             (Some(theirs), Some(ours)) => theirs[..2] == ours[..2],
@@ -244,7 +244,7 @@ impl Terms {
             _ if currency != self.currency => {
                 return Some(format!("supports only {}", self.currency));
             }
-            _ if amount > most => return Some(format!("allows at most {}", currency.show(most))),
+            _ if amount > limit => return Some(format!("allows at most {}", currency.show(limit))),
             _ if scheme.is_ach() && payee.routing.is_none() => {
                 "needs a `routing` and an `account_number`"
             }

@@ -1,7 +1,7 @@
 //! Switches the service to the rules of data version 30, once every member can apply them.
 //!
 //! Replicas must apply a command identically, whichever version they run and however often they replay it. A rule that
-//! differs from version 29 therefore depends on [`Course::is_upgraded`](crate::course::Course::is_upgraded).
+//! differs from version 29 therefore depends on [`ControlState::is_upgraded`](crate::interlock::ControlState::is_upgraded).
 
 use crate::{
     apply,

@@ -8,37 +8,44 @@ use crate::{
 use holdfast_money::Currency;
 use holdfast_tables::{Reader, SqlError};
 
-fn attempt(tables: Reader<'_>, it: Attempt, currency: Currency) -> Result<AttemptView, SqlError> {
-    let file_id = |place| {
+fn attempt(
+    tables: Reader<'_>,
+    attempt: Attempt,
+    currency: Currency,
+) -> Result<AttemptView, SqlError> {
+    let file_id = |row_id| {
         tables.one(
             "SELECT id FROM payouts_files WHERE place = ?1",
-            [place],
+            [row_id],
             |row| row.get(0),
         )
     };
     Ok(AttemptView {
-        end_to_end: it.end_to_end(),
-        reservation: Step::Reserve.transfer(&it.end_to_end()).to_string(),
-        status: it.status,
-        fee: Amount::of(it.fee, currency),
-        approvals_missing: it.needs,
-        departs: it.due.filter(|_| it.status < Status::Batched).map(time),
-        arrives: day(it.arrives),
-        file: it.file.map(file_id).transpose()?,
-        trace: it.trace.map(|trace| format!("{trace:07}")),
-        is_debited: it.is(Mark::Debited),
-        is_credited: it.is(Mark::Credited),
-        rail: it.rail,
-        approved_by: it.more.approvals,
-        reason: it.more.reason,
-        recall: it.more.recall,
+        end_to_end: attempt.end_to_end(),
+        reservation: Step::Reserve.transfer(&attempt.end_to_end()).to_string(),
+        status: attempt.status,
+        fee: Amount::of(attempt.fee, currency),
+        approvals_missing: attempt.needs,
+        departs: attempt
+            .due
+            .filter(|_| attempt.status < Status::Batched)
+            .map(time),
+        arrives: day(attempt.arrives),
+        file: attempt.file.map(file_id).transpose()?,
+        trace: attempt.trace.map(|trace| format!("{trace:07}")),
+        is_debited: attempt.is(Mark::Debited),
+        is_credited: attempt.is(Mark::Credited),
+        rail: attempt.rail,
+        approved_by: attempt.more.approvals,
+        reason: attempt.more.reason,
+        recall: attempt.more.recall,
         history: Vec::new(),
     })
 }
 
 /// Reads a payout with only its current attempt.
 pub fn brief(tables: Reader<'_>, counting: Attempt) -> Result<Payout, SqlError> {
-    let ordered = store::ordered(tables, counting.place())?;
+    let ordered = store::ordered(tables, counting.payout_row_id())?;
     let payee = counting.payee(&ordered).clone();
     let Ordered { spec, maker, list } = ordered;
     Ok(Payout {
@@ -59,17 +66,17 @@ pub fn brief(tables: Reader<'_>, counting: Attempt) -> Result<Payout, SqlError> 
 }
 
 /// Reads the payout with this row id, with all attempts and their history.
-pub fn whole(tables: Reader<'_>, place: i64) -> Result<Payout, SqlError> {
-    let attempts = store::attempts_of(tables, place)?;
+pub fn whole(tables: Reader<'_>, row_id: i64) -> Result<Payout, SqlError> {
+    let attempts = store::attempts_of(tables, row_id)?;
     let counting = attempts
         .iter()
-        .find(|it| it.is(Mark::Counts))
+        .find(|stored| stored.is(Mark::Counts))
         .ok_or(SqlError::QueryReturnedNoRows)?;
     let mut payout = brief(tables, counting.clone())?;
     payout.attempts.clear();
-    for it in attempts {
+    for stored in attempts {
         let sql = "SELECT time, status FROM payouts_events WHERE attempt = ?1 ORDER BY sequence";
-        let history = tables.all(sql, [it.id], |row| {
+        let history = tables.all(sql, [stored.id], |row| {
             Ok(types::Step {
                 time: time(row.get(0)?),
                 status: Status::from_row(row, 1)?,
@@ -77,7 +84,7 @@ pub fn whole(tables: Reader<'_>, place: i64) -> Result<Payout, SqlError> {
         })?;
         payout.attempts.push(AttemptView {
             history,
-            ..attempt(tables, it, payout.currency)?
+            ..attempt(tables, stored, payout.currency)?
         });
     }
     Ok(payout)
@@ -88,7 +95,7 @@ pub fn events(
     tables: Reader<'_>,
     after: i64,
     limit: usize,
-    wanted: impl Fn(Status) -> bool,
+    is_subscribed: impl Fn(Status) -> bool,
 ) -> Result<(Vec<Event>, i64), SqlError> {
     let sql = "SELECT sequence, time, attempt, status FROM payouts_events WHERE sequence > ?1 ORDER BY sequence LIMIT ?2";
     let rows: Vec<(i64, i64, i64, Status)> = tables.all(sql, [after, limit as i64], |row| {
@@ -100,17 +107,17 @@ pub fn events(
         ))
     })?;
     let (last, mut events) = (rows.last().map_or(after, |row| row.0), Vec::new());
-    for (sequence, seconds, id, status) in rows.into_iter().filter(|row| wanted(row.3)) {
-        let it = store::attempt(tables, id)?.ok_or(SqlError::QueryReturnedNoRows)?;
+    for (sequence, seconds, id, status) in rows.into_iter().filter(|row| is_subscribed(row.3)) {
+        let attempt = store::attempt(tables, id)?.ok_or(SqlError::QueryReturnedNoRows)?;
         let spec = store::ordered(tables, id / SPAN)?.spec;
         events.push(Event {
             time: time(seconds),
             payout: spec.id.unwrap_or_default(),
-            end_to_end: it.end_to_end(),
-            amount: Amount::of(it.amount, spec.currency),
+            end_to_end: attempt.end_to_end(),
+            amount: Amount::of(attempt.amount, spec.currency),
             currency: spec.currency,
-            rail: it.rail,
-            reason: it.more.reason.filter(|_| status.is_unpaid()),
+            rail: attempt.rail,
+            reason: attempt.more.reason.filter(|_| status.is_unpaid()),
             sequence,
             status,
         });
@@ -122,17 +129,17 @@ pub fn events(
 pub fn describe_hold(tables: Reader<'_>, attempt: &Attempt) -> Result<String, SqlError> {
     let name = attempt.end_to_end();
     let reason: String =
-        store::note(tables, kind::HELD, &attempt.id.to_string())?.unwrap_or_default();
+        store::note(tables, kind::HOLD_REASON, &attempt.id.to_string())?.unwrap_or_default();
     let approve = format!("`engine payouts approve {name}` releases it unchanged");
 
     Ok(match attempt.file {
         None if attempt.status != Status::Settled => format!(
             "{name} is held and awaits an approval: {reason}. {approve}, and `engine payouts cancel {name}` cancels it"
         ),
-        Some(place) if attempt.status == Status::Batched => format!(
+        Some(row_id) if attempt.status == Status::Batched => format!(
             "{name} is held, and its file is held too: {reason}. {approve}, and `engine payouts resolve-file {} \
              withdrawn` fails all payouts in the file",
-            store::file(tables, place)?.id
+            store::file(tables, row_id)?.id
         ),
         // After a restore, the bank may have paid an attempt that is in no file.
         _ => format!(

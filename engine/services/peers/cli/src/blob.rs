@@ -3,7 +3,7 @@ use holdfast_api::ProblemKind;
 use holdfast_blobs::{BlobId, FetchSettings, fetch, measure};
 use holdfast_cli::{
     Connection, Failure,
-    os::{self, Place, without_parents},
+    os::{self, Destination, without_parents},
     print_json,
     table::Table,
 };
@@ -16,7 +16,7 @@ use holdfast_client::{
 };
 use holdfast_host::Host;
 use holdfast_http::{Client as HttpClient, ClientConfig, tls::Roots};
-use holdfast_peers::KeptKind;
+use holdfast_peers::RepublishKind;
 use serde::Serialize;
 use std::{
     io::{self, Write},
@@ -29,7 +29,7 @@ use std::{
 const TIMEOUT: Duration = Duration::from_secs(600);
 /// Timeout for `blob put` to see the announcement, and its initial and maximum polling interval.
 const ANNOUNCED_WITHIN: Duration = Duration::from_secs(30);
-const LOOK: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(2));
+const POLL_INTERVALS: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(2));
 
 /// Store and fetch content-addressed blobs
 #[derive(Debug, Subcommand)]
@@ -110,7 +110,7 @@ impl Blob {
 
 impl Put {
     async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
-        let scratch = os::scratch_folder()?;
+        let scratch = os::scratch_dir()?;
         let path = match is_standard(&self.file) {
             true => {
                 let path = scratch.path().join("blob");
@@ -149,9 +149,9 @@ impl Put {
 /// Waits until a DHT node has accepted the blob's announcement.
 async fn announced(host: &Host, client: &Client, id: BlobId) -> Result<(), Failure> {
     let until = host.now().saturating_add(ANNOUNCED_WITHIN);
-    let mut pause = LOOK.0;
+    let mut pause = POLL_INTERVALS.0;
     while host.now() < until {
-        let kept = match client.dht_kept().await {
+        let republished = match client.dht_republished().await {
             Ok(reply) => reply.kept,
             // The DHT is disabled on the node, so clients fetch its blobs by address.
             Err(ClientError::Refused(problem)) if problem.kind == ProblemKind::NotFound => {
@@ -159,15 +159,21 @@ async fn announced(host: &Host, client: &Client, id: BlobId) -> Result<(), Failu
             }
             Err(error) => return Err(error.into()),
         };
-        let is_it = |kept: &&DhtKept| kept.target == id.key() && kept.kind == kind(KeptKind::Peer);
-        match kept.iter().find(is_it).and_then(|kept| kept.stored) {
+        let is_it = |republished: &&DhtKept| {
+            republished.target == id.key() && republished.kind == kind(RepublishKind::Peer)
+        };
+        match republished
+            .iter()
+            .find(is_it)
+            .and_then(|republished| republished.stored)
+        {
             Some(0) => return Err(not_announced()),
             Some(_) => return Ok(()),
             None => {}
         }
         host.sleep(pause).await;
         // Back off: each poll lists all republished entries, possibly thousands.
-        pause = (pause * 2).min(LOOK.1);
+        pause = (pause * 2).min(POLL_INTERVALS.1);
     }
     Err(not_announced())
 }
@@ -194,22 +200,22 @@ impl Get {
             patience: timeout,
             ..FetchSettings::default()
         };
-        let scratch = os::scratch_folder()?;
+        let scratch = os::scratch_dir()?;
         let name = self.id.to_string();
         let mut file = self.out.unwrap_or_else(|| name.clone().into());
-        let place = match is_standard(&file) {
-            true => Place::Stream,
-            false => Place::find(&mut file, &name)?,
+        let destination = match is_standard(&file) {
+            true => Destination::Stream,
+            false => Destination::find(&mut file, &name)?,
         };
-        let is_stream = matches!(place, Place::Stream);
-        let target = match place {
-            Place::File(target) => target,
-            Place::Stream => scratch.path().join("blob"),
+        let is_stream = matches!(destination, Destination::Stream);
+        let target = match destination {
+            Destination::File(target) => target,
+            Destination::Stream => scratch.path().join("blob"),
         };
         let fetched = fetch(host, &http, self.id, &providers, &target, &settings).await;
         let fetched = fetched.map_err(|error| Failure::Incomplete(error.to_string()))?;
-        let is_told = !connection.json || is_standard(&file);
-        if is_told {
+        let should_report = !connection.json || is_standard(&file);
+        if should_report {
             for (provider, error) in &fetched.failed {
                 eprintln!("{provider}: {error}");
             }

@@ -58,7 +58,7 @@ pub struct Publish {
 
 /// The generated key and its file.
 #[derive(Serialize)]
-struct Made {
+struct GeneratedKey {
     key: String,
     file: PathBuf,
 }
@@ -93,7 +93,7 @@ impl Key {
         write_secret(&self.file, &format!("{}\n", seed_digits(&seed)))?;
         if connection.json {
             let file = self.file;
-            return Ok(print_json(&Made { key, file })?);
+            return Ok(print_json(&GeneratedKey { key, file })?);
         }
         let mut out = io::stdout().lock();
         writeln!(out, "{key}")?;

@@ -60,12 +60,12 @@ impl Crawl {
                 )));
             };
             let closest: Vec<NodeContact> = report.closest.into_iter().map(Into::into).collect();
-            let answered = report.hops.iter().filter(|hop| hop.answered_us.is_some());
-            let met = answered.map(|hop| NodeContact {
+            let responsive = report.hops.iter().filter(|hop| hop.answered_us.is_some());
+            let contacts = responsive.map(|hop| NodeContact {
                 id: hop.id,
                 address: hop.address,
             });
-            crawl.found(region, &closest, met);
+            crawl.found(region, &closest, contacts);
         }
         bar.finish_and_clear();
         let mut out = io::stdout().lock();

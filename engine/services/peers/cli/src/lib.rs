@@ -5,7 +5,7 @@ mod blob;
 mod cluster;
 mod crawl;
 mod show;
-mod sought;
+mod target;
 
 use clap::{Args, Subcommand, ValueEnum};
 use holdfast_api::ProblemKind;
@@ -24,7 +24,7 @@ use holdfast_kademlia::{
     item::{SecretKey, mutable_target},
     magnet::Magnet,
 };
-use holdfast_peers::{KeptKind, NewItem};
+use holdfast_peers::{NewItem, RepublishKind};
 use std::{
     io::{self, Read, Write},
     num::NonZeroU16,
@@ -67,15 +67,15 @@ pub enum Dht {
 #[derive(Debug, Args)]
 pub struct Target {
     /// An ID of 40 hexadecimal digits, such as a torrent's info-hash, or a magnet link
-    #[arg(value_name = "ID", value_parser = sought::torrent)]
+    #[arg(value_name = "ID", value_parser = target::torrent)]
     target: Id,
 }
 
 #[derive(Debug, Args)]
 pub struct Get {
     /// The item ID, 40 hexadecimal digits, or a magnet link with a public key (xs=urn:btpk:)
-    #[arg(value_name = "ID", value_parser = sought::item)]
-    item: sought::Item,
+    #[arg(value_name = "ID", value_parser = target::item)]
+    item: target::Item,
     /// The salt of a mutable item
     #[arg(long, value_name = "TEXT")]
     salt: Option<String>,
@@ -113,7 +113,7 @@ pub struct Put {
 #[derive(Debug, Args)]
 pub struct Announce {
     /// The torrent's info-hash, 40 hexadecimal digits, or its magnet link
-    #[arg(value_name = "ID", value_parser = sought::torrent)]
+    #[arg(value_name = "ID", value_parser = target::torrent)]
     info_hash: Id,
     /// The peer's port; defaults to the node's DHT port
     #[arg(long, value_name = "PORT")]
@@ -132,7 +132,7 @@ pub struct Forget {
     #[arg(value_enum)]
     kind: Kind,
     /// The torrent's info-hash or the item ID
-    #[arg(value_name = "ID", value_parser = sought::torrent)]
+    #[arg(value_name = "ID", value_parser = target::torrent)]
     target: Id,
 }
 
@@ -147,10 +147,10 @@ pub enum Kind {
 
 /// Runs one command.
 pub async fn run(host: Host, dht: Dht, connection: Connection) -> ExitCode {
-    finish(carry_out(&host, dht, &connection).await)
+    finish(execute(&host, dht, &connection).await)
 }
 
-async fn carry_out(host: &Host, dht: Dht, connection: &Connection) -> Result<(), Failure> {
+async fn execute(host: &Host, dht: Dht, connection: &Connection) -> Result<(), Failure> {
     let dht = match dht {
         Dht::Blob(blob) => return blob.run(host, connection).await,
         Dht::Cluster(cluster) => return cluster.run(host, connection).await,
@@ -186,11 +186,11 @@ async fn carry_out(host: &Host, dht: Dht, connection: &Connection) -> Result<(),
         }
         Dht::Peers(peers) => show::peers(&client.dht_peers(peers.target).await?, is_json)?,
         Dht::Sample(sample) => show::samples(&client.dht_samples(sample.target).await?, is_json)?,
-        Dht::Kept => show::kept(&client.dht_kept().await?, is_json)?,
+        Dht::Kept => show::republished(&client.dht_republished().await?, is_json)?,
         Dht::Forget(forget) => {
             let kind = match forget.kind {
-                Kind::Peer => KeptKind::Peer,
-                Kind::Item => KeptKind::Item,
+                Kind::Peer => RepublishKind::Peer,
+                Kind::Item => RepublishKind::Item,
             };
             client.dht_forget(kind, forget.target).await?;
         }
@@ -214,13 +214,13 @@ fn stored(reply: &DhtStoredReply, is_json: bool) -> Result<(), Failure> {
         let mut out = io::stdout().lock();
         writeln!(out, "{}\tstored by {}", reply.target, reply.stored)?;
         for rejection in &reply.refusals {
-            let what = match rejection.code {
+            let description = match rejection.code {
                 0 => "no response".to_owned(),
                 301 => "rejected with 301: compare-and-swap mismatch".to_owned(),
                 302 => "rejected with 302: a newer version exists".to_owned(),
                 code => format!("rejected with {code}"),
             };
-            writeln!(out, "{what}\t{}", rejection.nodes)?;
+            writeln!(out, "{description}\t{}", rejection.nodes)?;
         }
     }
     let rejections = reply.refusals.iter();

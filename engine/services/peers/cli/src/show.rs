@@ -49,8 +49,8 @@ pub fn status(reply: &DhtStatusReply, is_json: bool) -> io::Result<()> {
         traffic.lookups, traffic.timed_out, reply.lookups
     )?;
     writeln!(out, "keeps     {}", reply.kept)?;
-    let is_alone = |family: &DhtFamily| family.good + family.questionable == 0;
-    if reply.families.iter().all(is_alone) {
+    let is_isolated = |family: &DhtFamily| family.good + family.questionable == 0;
+    if reply.families.iter().all(is_isolated) {
         writeln!(
             out,
             "isolated  no DHT node responds: check the bootstrap nodes in `dht.bootstrap`"
@@ -89,16 +89,18 @@ fn write_report(out: &mut impl Write, report: &DhtReport) -> io::Result<()> {
         out,
         "  hop  from  id                                        address                at ms    took ms"
     )?;
-    for (place, hop) in report.hops.iter().enumerate() {
+    for (index, hop) in report.hops.iter().enumerate() {
         let from = hop.named_by.map_or("-".to_owned(), |by| by.to_string());
-        let took = match hop.answered_us {
-            Some(answered) => format!("{:.1}", millis(answered.saturating_sub(hop.asked_us))),
+        let elapsed = match hop.answered_us {
+            Some(responded_at) => {
+                format!("{:.1}", millis(responded_at.saturating_sub(hop.asked_us)))
+            }
             None => "dead".to_owned(),
         };
         let (id, address, at) = (hop.id, hop.address.to_string(), millis(hop.asked_us));
         writeln!(
             out,
-            "  {place:>3}  {from:>4}  {id}  {address:<21}  {at:>6.1}  {took:>9}"
+            "  {index:>3}  {from:>4}  {id}  {address:<21}  {at:>6.1}  {elapsed:>9}"
         )?;
     }
     writeln!(out, "  closest")?;
@@ -166,17 +168,17 @@ pub fn samples(reply: &DhtSamplesReply, is_json: bool) -> io::Result<()> {
     Table::new("INFO-HASH\tFROM\tSAMPLE").print(&rows)
 }
 
-pub fn kept(reply: &DhtKeptReply, is_json: bool) -> io::Result<()> {
+pub fn republished(reply: &DhtKeptReply, is_json: bool) -> io::Result<()> {
     if is_json {
         return print_json(reply);
     }
     let mut rows = String::new();
-    for kept in &reply.kept {
-        let stored = kept
+    for entry in &reply.kept {
+        let stored = entry
             .stored
             .map_or("-".to_owned(), |count| count.to_string());
-        let (kind, target, next) = (&kept.kind, kept.target, kept.next_s);
-        let port = kept
+        let (kind, target, next) = (&entry.kind, entry.target, entry.next_s);
+        let port = entry
             .port
             .map_or(String::new(), |port| format!("\tport {port}"));
         rows += &format!("{kind}\t{target}\tstored by {stored}\trepublish in {next} s{port}\n");

@@ -5,7 +5,7 @@ pub mod types;
 
 pub use table::{NONE, SEARCHED, SERVICE, STORED};
 
-use crate::{DhtError, DhtHandle, KeptKind, NewItem, Outcome, Via};
+use crate::{DhtError, DhtHandle, NewItem, Outcome, RepublishKind, Via};
 use holdfast_api::{Problem, ProblemKind, Query, ReplyBody, Value, call::json_reply, table::Call};
 use holdfast_kademlia::{
     Id, IdError, PutRequest, Request, SignedPut,
@@ -30,7 +30,7 @@ fn dht<'a>(call: &Call<'a>) -> &'a DhtApi {
 
 /// The kind of request, which determines whether a failed call may have stored something.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Asked {
+enum RequestKind {
     ToFind,
     ToStore,
 }
@@ -138,13 +138,13 @@ impl DhtApi {
     ) -> Result<Response<ReplyBody>, Problem> {
         let info_hash = target(&call)?;
         Query::parse(call.head.uri.query())?.finish()?;
-        let asked: DhtAnnounceRequest = call.json().await?;
+        let announce: DhtAnnounceRequest = call.json().await?;
         let request = Request::Announce {
             info_hash,
-            port: asked.port,
-            is_seed: asked.seed,
+            port: announce.port,
+            is_seed: announce.seed,
         };
-        self.dht_store(request, asked.keep).await
+        self.dht_store(request, announce.keep).await
     }
 
     pub(super) async fn dht_samples(&self, call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
@@ -161,36 +161,39 @@ impl DhtApi {
         Ok(json_reply(&DhtSamplesReply { samples }))
     }
 
-    pub(super) async fn dht_kept(&self, call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+    pub(super) async fn dht_republished(
+        &self,
+        call: Call<'_>,
+    ) -> Result<Response<ReplyBody>, Problem> {
         Query::parse(call.head.uri.query())?.finish()?;
-        let kept = self.dht()?.kept().await.map_err(unfound)?;
-        let kept = kept.iter().map(Into::into).collect();
-        Ok(json_reply(&DhtKeptReply { kept }))
+        let entries = self.dht()?.republished().await.map_err(unfound)?;
+        let entries = entries.iter().map(Into::into).collect();
+        Ok(json_reply(&DhtKeptReply { kept: entries }))
     }
 
     pub(super) async fn dht_forget_peer(
         &self,
         call: Call<'_>,
     ) -> Result<Response<ReplyBody>, Problem> {
-        self.dht_forget(call, KeptKind::Peer).await
+        self.dht_forget(call, RepublishKind::Peer).await
     }
 
     pub(super) async fn dht_forget_item(
         &self,
         call: Call<'_>,
     ) -> Result<Response<ReplyBody>, Problem> {
-        self.dht_forget(call, KeptKind::Item).await
+        self.dht_forget(call, RepublishKind::Item).await
     }
 
     async fn dht_forget(
         &self,
         call: Call<'_>,
-        kind: KeptKind,
+        kind: RepublishKind,
     ) -> Result<Response<ReplyBody>, Problem> {
         let target = target(&call)?;
         Query::parse(call.head.uri.query())?.finish()?;
-        let was_kept = self.dht()?.forget_via(Via::Each, kind, target).await;
-        if !was_kept.map_err(unfound)? {
+        let was_present = self.dht()?.forget_via(Via::Each, kind, target).await;
+        if !was_present.map_err(unfound)? {
             let detail = format!("{target} is not being republished");
             return Err(Problem::new(ProblemKind::NotFound, detail));
         }
@@ -291,19 +294,19 @@ fn text(value: &[u8]) -> Option<String> {
 }
 
 fn unfound(error: DhtError) -> Problem {
-    problem(error, Asked::ToFind)
+    problem(error, RequestKind::ToFind)
 }
 
 /// Converts the error of a store request into a problem.
 pub fn unstored(error: DhtError) -> Problem {
-    problem(error, Asked::ToStore)
+    problem(error, RequestKind::ToStore)
 }
 
-fn problem(error: DhtError, asked: Asked) -> Problem {
+fn problem(error: DhtError, request_kind: RequestKind) -> Problem {
     let kind = match error {
         DhtError::Overloaded => ProblemKind::Overloaded,
         DhtError::Invalid(_) => ProblemKind::BadRequest,
-        DhtError::TimedOut | DhtError::Stopped if asked == Asked::ToStore => {
+        DhtError::TimedOut | DhtError::Stopped if request_kind == RequestKind::ToStore => {
             ProblemKind::OutcomeUnknown
         }
         DhtError::TimedOut => ProblemKind::ReadTimeout,

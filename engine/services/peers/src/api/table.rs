@@ -8,8 +8,8 @@ use super::types::{
 use holdfast_api::{
     ProblemKind as P, Scope,
     table::{
-        Access, BodyLimit, Content, Effect, Head, Kind, Operation, Parameter, Path, Place, Reply,
-        RequestBody, Run, Service, schema_of,
+        Access, BodyLimit, Content, Effect, Head, Kind, Operation, Parameter, ParameterLocation,
+        Path, Reply, RequestBody, Run, Service, schema_of,
     },
 };
 use http::Method;
@@ -67,7 +67,7 @@ const DEFINITION: Service = Service {
             template: "/v1/dht/kept",
             label: "dht-kept",
             parameters: &[],
-            operations: &[KEPT],
+            operations: &[REPUBLISHED],
         },
         Path {
             template: "/v1/dht/kept/peers/{target}",
@@ -88,7 +88,7 @@ const DEFINITION: Service = Service {
 
 const TARGET: Parameter = Parameter {
     name: "target",
-    place: Place::Path,
+    place: ParameterLocation::Path,
     kind: Kind::Digits(40),
     about: "A torrent's info-hash or an item ID: 40 hexadecimal digits.",
 };
@@ -171,14 +171,14 @@ const SAMPLES: Operation = read(
     |call| Box::pin(dht(&call).dht_samples(call)),
 );
 
-const KEPT: Operation = read(
+const REPUBLISHED: Operation = read(
     (
         "dhtListKept",
         "List the items and announcements that the node republishes",
     ),
     &[],
     Reply::json::<DhtKeptReply>("The republished items and announcements."),
-    |call| Box::pin(dht(&call).dht_kept(call)),
+    |call| Box::pin(dht(&call).dht_republished(call)),
 );
 
 const PUT: Operation = Operation {

@@ -2,7 +2,7 @@
 //! indicate.
 
 use crate::{
-    Family, FamilyStatus, Hop, KeptKind, KeptStatus, NodeContact, Report, Traffic,
+    Family, FamilyStatus, Hop, NodeContact, Report, RepublishKind, RepublishStatus, Traffic,
     cluster::{Addresses, Roster},
 };
 use holdfast_api::Value;
@@ -385,23 +385,23 @@ impl From<&Traffic> for DhtTraffic {
     }
 }
 
-impl From<&KeptStatus> for DhtKept {
-    fn from(kept: &KeptStatus) -> Self {
+impl From<&RepublishStatus> for DhtKept {
+    fn from(status: &RepublishStatus) -> Self {
         DhtKept {
-            kind: kind(kept.kind).to_owned(),
-            target: kept.target,
-            port: kept.port,
-            stored: kept.stored.map(u64::from),
-            next_s: kept.next.as_secs(),
+            kind: kind(status.kind).to_owned(),
+            target: status.target,
+            port: status.port,
+            stored: status.stored.map(u64::from),
+            next_s: status.next.as_secs(),
         }
     }
 }
 
 /// Returns the name of a kind as used in paths and JSON.
-pub fn kind(kind: KeptKind) -> &'static str {
+pub fn kind(kind: RepublishKind) -> &'static str {
     match kind {
-        KeptKind::Peer => "peer",
-        KeptKind::Item => "item",
+        RepublishKind::Peer => "peer",
+        RepublishKind::Item => "item",
     }
 }
 

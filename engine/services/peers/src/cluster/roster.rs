@@ -83,7 +83,7 @@ impl Roster {
         if !(1..=MAX_MEMBERS).contains(&members.len()) {
             return Err(RosterError::Count(members.len()));
         }
-        let mut taken = BTreeSet::new();
+        let mut seen = BTreeSet::new();
         for (&member, addresses) in &members {
             if i64::try_from(member).is_err() || member == 0 {
                 return Err(RosterError::Number(member as i64));
@@ -92,7 +92,7 @@ impl Roster {
             if !peer.is_none_or(is_address) || !client.is_none_or(is_address) {
                 return Err(RosterError::Address { member });
             }
-            if peer.is_some_and(|peer| !taken.insert(peer)) {
+            if peer.is_some_and(|peer| !seen.insert(peer)) {
                 return Err(RosterError::SharedAddress { member });
             }
         }
@@ -432,15 +432,15 @@ mod tests {
             let value = format!("d1:mlli3e{}:{address}0:ee1:vi1ee", address.len());
             check(&value, RosterError::Address { member: 3 });
         }
-        let many: String = (1..=40).map(|n| format!("li{n}e4:a:{n:02}0:e")).collect();
-        check(&format!("d1:ml{many}e1:vi1ee"), RosterError::Count(33));
+        let too_many: String = (1..=40).map(|n| format!("li{n}e4:a:{n:02}0:e")).collect();
+        check(&format!("d1:ml{too_many}e1:vi1ee"), RosterError::Count(33));
         // What a later program adds is passed over.
         let more = "d1:a3:new1:mlli1e3:a:10:ee1:vi1ee";
         assert!(Roster::decode(more.as_bytes()).is_ok());
     }
 
     #[test]
-    fn what_does_not_fit_is_refused_and_not_cut() {
+    fn what_does_not_fit_is_rejected_and_not_cut() {
         let of = |count: u64| {
             let member = |n| {
                 let address = |port| format!("255.255.255.255:{}", port + n);
@@ -449,10 +449,10 @@ mod tests {
             Roster::new((101..101 + count).map(member).collect()).expect("few enough")
         };
         assert!(of(17).encode().expect("it fits").len() <= VALUE_LIMIT_BYTES);
-        let refused = of(32).encode();
+        let rejected = of(32).encode();
         assert!(
-            matches!(refused, Err(RosterError::TooLong { members: 32, bytes }) if bytes > 1_000),
-            "{refused:?}"
+            matches!(rejected, Err(RosterError::TooLong { members: 32, bytes }) if bytes > 1_000),
+            "{rejected:?}"
         );
     }
 
@@ -475,9 +475,13 @@ mod tests {
         let file = signed.to_file();
         assert_eq!(SignedRoster::from_file(&file, &name), Some(signed));
         for at in 0..file.len() {
-            let mut damaged = file.clone();
-            damaged[at] ^= 1;
-            assert_eq!(SignedRoster::from_file(&damaged, &name), None, "byte {at}");
+            let mut corrupted = file.clone();
+            corrupted[at] ^= 1;
+            assert_eq!(
+                SignedRoster::from_file(&corrupted, &name),
+                None,
+                "byte {at}"
+            );
             assert_eq!(SignedRoster::from_file(&file[..at], &name), None);
         }
         let other = ItemName::new(secret.public(), 10);

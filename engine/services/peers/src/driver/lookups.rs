@@ -1,12 +1,12 @@
 //! The lifecycle of callers' requests, from start to completion.
 
-use super::{Driver, SWEEP_INTERVAL, turns::MOST_TURNS};
+use super::{Driver, SWEEP_INTERVAL, multihoming::MAX_TURNS};
 use crate::{
     Family, FoundItem, Mutant, Outcome, Via,
     handle::{DhtError, Start},
-    kept::{ANY, Keep, Kept},
     local::{Half, Local, Side},
-    pending::{Pending, refused_with},
+    pending::{Pending, rejected_with},
+    republish::{ANY, Keep, Republisher},
 };
 use holdfast_kademlia::{
     Event, LookupId, MAX_PEERS, Nanos, Request, item::Found, krpc::ErrorCode, secure_id,
@@ -28,7 +28,7 @@ impl Driver {
             reply,
             stream,
         } = start;
-        if via == Via::Each && self.locals.len() > MOST_TURNS {
+        if via == Via::Each && self.locals.len() > MAX_TURNS {
             let _ = reply.send(Err(DhtError::TooManyNodes));
             return;
         }
@@ -37,12 +37,12 @@ impl Driver {
             Via::Any => self.any_node(now) as usize,
             Via::Each => 0,
         };
-        let keeper = match via {
+        let publisher = match via {
             Via::Any => ANY,
             // An out-of-range node index is rejected below.
             _ => node as u32,
         };
-        let key = match self.admit(now, (node, keeper), &request, keep) {
+        let key = match self.admit(now, (node, publisher), &request, keep) {
             Ok(key) => key,
             Err(error) => {
                 let _ = reply.send(Err(error));
@@ -65,9 +65,9 @@ impl Driver {
         if let Err((pending, error)) = self.begin(now, pending, &request) {
             // A rejected request is not republished.
             if let Some(key) = key {
-                self.kept.drop_one(key);
+                self.republisher.drop_one(key);
             }
-            pending.refuse(error);
+            pending.reject(error);
         }
     }
 
@@ -75,7 +75,7 @@ impl Driver {
     fn admit(
         &mut self,
         now: Nanos,
-        (node, keeper): (usize, u32),
+        (node, publisher): (usize, u32),
         request: &Request,
         keep: bool,
     ) -> Result<Option<Keep>, DhtError> {
@@ -85,18 +85,23 @@ impl Driver {
         if !keep {
             return Ok(None);
         }
-        Kept::kind(request).ok_or(DhtError::NotKept)?;
+        Republisher::kind(request).ok_or(DhtError::NotKept)?;
         request.target().map_err(DhtError::Invalid)?;
-        match self.keep_by(now, keeper, request) {
+        match self.keep_by(now, publisher, request) {
             Some(keep) => Ok(Some(keep)),
             None => Err(DhtError::KeepsEnough),
         }
     }
 
-    /// Registers a request for republishing by `keeper`, unless the limit is reached.
-    pub(super) fn keep_by(&mut self, now: Nanos, keeper: u32, request: &Request) -> Option<Keep> {
-        let key = Kept::key(keeper, request)?;
-        self.kept.insert(now, key, request, &mut self.rng)
+    /// Registers a request for republishing by `publisher`, unless the limit is reached.
+    pub(super) fn keep_by(
+        &mut self,
+        now: Nanos,
+        publisher: u32,
+        request: &Request,
+    ) -> Option<Keep> {
+        let key = Republisher::key(publisher, request)?;
+        self.republisher.insert(now, key, request, &mut self.rng)
     }
 
     /// Republishes an entry.
@@ -118,7 +123,7 @@ impl Driver {
             rounds: None,
         };
         if self.begin(now, pending, &request).is_err() {
-            self.kept.stored(now, key, 0);
+            self.republisher.stored(now, key, 0);
         }
     }
 
@@ -209,7 +214,7 @@ impl Driver {
         }
         if let Some(key) = pending.keep {
             let stored = pending.reports().iter().map(|report| report.stored);
-            self.kept.stored(now, key, stored.sum());
+            self.republisher.stored(now, key, stored.sum());
         }
         if error == DhtError::TimedOut && pending.rounds.is_some() {
             return self.next_turn(now, pending, Some(error));
@@ -275,11 +280,11 @@ impl Driver {
             let reports = pending.reports();
             let stored = reports.iter().map(|report| report.stored).sum();
             let newer = ErrorCode::SequenceTooLow.number();
-            if stored == 0 && refused_with(reports, newer) > 0 {
+            if stored == 0 && rejected_with(reports, newer) > 0 {
                 tracing::info!(target = %key.0.2, "a newer version of the item exists; no longer republishing it");
-                self.kept.drop_one(key);
+                self.republisher.drop_one(key);
             } else {
-                self.kept.stored(now, key, stored);
+                self.republisher.stored(now, key, stored);
             }
         }
         self.next_turn(now, pending, None);

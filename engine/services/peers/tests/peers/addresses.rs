@@ -5,7 +5,7 @@ use holdfast_kademlia::{
     Id, Request,
     krpc::{AnnouncedPort, Body, Call, Message, Query},
 };
-use holdfast_peers::{DhtHandle, KeptKind, LocalNode, NewItem, Outcome, Settings, Via};
+use holdfast_peers::{DhtHandle, LocalNode, NewItem, Outcome, RepublishKind, Settings, Via};
 use std::{
     collections::BTreeSet,
     net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket},
@@ -51,7 +51,7 @@ fn other_nodes(world: &World, home: &DhtHandle) -> DhtHandle {
 }
 
 /// Asks somebody, and hears who answers from where.
-fn ask(socket: &UdpSocket, to: SocketAddr, call: Call<'_>) -> (SocketAddr, Vec<u8>) {
+fn query(socket: &UdpSocket, to: SocketAddr, call: Call<'_>) -> (SocketAddr, Vec<u8>) {
     let mut query = Query::new(Id::new([0x5a; 20]), call);
     query.is_read_only = true;
     let mut datagram = Vec::new();
@@ -80,8 +80,8 @@ fn each_address_has_an_id_of_its_own_far_from_the_others() {
     let world = World::new();
     let home = home(&world);
     let ids: Vec<Id> = (0..home.nodes()).map(|node| home.id(node)).collect();
-    for (place, id) in ids.iter().enumerate() {
-        let near = ids[..place].iter().map(|other| other.shared_bits(*id));
+    for (index, id) in ids.iter().enumerate() {
+        let near = ids[..index].iter().map(|other| other.shared_bits(*id));
         assert!(near.max() < Some(5), "{ids:?}");
     }
 }
@@ -89,14 +89,14 @@ fn each_address_has_an_id_of_its_own_far_from_the_others() {
 /// "Mandatory": who asks at an address is answered from there, by whoever lives there; a token is good where it was
 /// given, and nowhere else.
 #[test]
-fn answers_and_tokens_are_of_the_address_that_was_asked() {
+fn responses_and_tokens_are_of_the_address_that_was_queried() {
     let world = World::new();
     let home = home(&world);
     let socket = socket();
     let info_hash = Id::new([4; 20]);
     let mut tokens = Vec::new();
     for (node, address) in addresses(&home).into_iter().enumerate() {
-        let (from, answer) = ask(
+        let (from, response) = query(
             &socket,
             address,
             Call::GetPeers {
@@ -107,7 +107,7 @@ fn answers_and_tokens_are_of_the_address_that_was_asked() {
             },
         );
         assert_eq!(from, address);
-        let Body::Reply(reply) = Message::decode(&answer).expect("understood").body else {
+        let Body::Reply(reply) = Message::decode(&response).expect("understood").body else {
             panic!("a reply");
         };
         assert_eq!(reply.id, home.id(node));
@@ -121,8 +121,8 @@ fn answers_and_tokens_are_of_the_address_that_was_asked() {
                 token,
                 is_seed: false,
             };
-            let (_, answer) = ask(&socket, address, announce);
-            let body = Message::decode(&answer).expect("understood").body;
+            let (_, response) = query(&socket, address, announce);
+            let body = Message::decode(&response).expect("understood").body;
             let is_taken = matches!(body, Body::Reply(_));
             assert_eq!(is_taken, of == at, "a token of {of} at {at}");
         }
@@ -145,8 +145,8 @@ fn a_peer_is_announced_from_each_address_one_after_another() {
     let began = world.host.now();
     let announced = world.within(home.run_via(Via::Each, request));
     let announced = announced.expect("it ends");
-    let took = world.host.now().since(began);
-    assert!(took >= SPACING * 2, "three turns took {took:?}");
+    let elapsed = world.host.now().since(began);
+    assert!(elapsed >= SPACING * 2, "three turns took {elapsed:?}");
     let Outcome { reports, .. } = &announced;
     assert_eq!(reports.len(), usize::from(ADDRESSES));
     for turns in reports.windows(2) {
@@ -178,7 +178,7 @@ fn a_peer_is_announced_from_each_address_one_after_another() {
 /// "Other write operations", and "Determining Connectivity": an item is put through one address, of those that others
 /// answer.
 #[test]
-fn an_item_is_put_through_an_address_that_others_answer() {
+fn an_item_is_put_through_an_address_that_others_respond_to() {
     let world = World::new();
     let home = home(&world);
     let other_nodes = other_nodes(&world, &home);
@@ -213,7 +213,7 @@ fn an_item_is_put_through_an_address_that_others_answer() {
 
 /// What goes through each address is kept by each; what goes through any is stored through another each time.
 #[test]
-fn what_is_kept_through_several_addresses_is_listed_and_forgotten() {
+fn what_is_republished_through_several_addresses_is_listed_and_forgotten() {
     let world = World::new();
     let home = home(&world);
     let _other_nodes = other_nodes(&world, &home);
@@ -229,21 +229,21 @@ fn what_is_kept_through_several_addresses_is_listed_and_forgotten() {
     let target = item.target();
     let put = world.within(home.keep_via(Via::Any, item.into_request()));
     assert_eq!(put.expect("it ends").stored(), 8);
-    let kept = world.within(home.kept()).expect("it runs");
-    let kept: Vec<_> = kept
+    let republished = world.within(home.republished()).expect("it runs");
+    let republished: Vec<_> = republished
         .iter()
-        .map(|kept| (kept.node, kept.kind, kept.stored))
+        .map(|republished| (republished.node, republished.kind, republished.stored))
         .collect();
-    let peer = |node| (Some(node), KeptKind::Peer, Some(8));
-    let item = (None, KeptKind::Item, Some(8));
-    assert_eq!(kept, [peer(0), peer(1), peer(2), item]);
-    for was_kept in [true, false] {
+    let peer = |node| (Some(node), RepublishKind::Peer, Some(8));
+    let item = (None, RepublishKind::Item, Some(8));
+    assert_eq!(republished, [peer(0), peer(1), peer(2), item]);
+    for was_present in [true, false] {
         let forget = |kind, target| home.forget_via(Via::Each, kind, target);
-        let peers = world.within(forget(KeptKind::Peer, info_hash));
-        let item = world.within(forget(KeptKind::Item, target));
-        assert_eq!((peers, item), (Ok(was_kept), Ok(was_kept)));
+        let peers = world.within(forget(RepublishKind::Peer, info_hash));
+        let item = world.within(forget(RepublishKind::Item, target));
+        assert_eq!((peers, item), (Ok(was_present), Ok(was_present)));
     }
-    assert_eq!(world.within(home.kept()), Ok(Vec::new()));
+    assert_eq!(world.within(home.republished()), Ok(Vec::new()));
 }
 
 /// What is forgotten while addresses take turns is kept by none of them later; who does not wait for the turns has them
@@ -267,23 +267,25 @@ fn turns_end_when_it_is_forgotten_and_not_when_nobody_waits() {
     let forgotten = Id::new([1; 20]);
     let keeping = keep(forgotten);
     world.wait_for("the first has announced it", || async {
-        let kept = home.kept().await.expect("it runs");
-        kept.iter().any(|kept| kept.stored == Some(8))
+        let republished = home.republished().await.expect("it runs");
+        republished
+            .iter()
+            .any(|republished| republished.stored == Some(8))
     });
-    let forget = home.forget_via(Via::Each, KeptKind::Peer, forgotten);
+    let forget = home.forget_via(Via::Each, RepublishKind::Peer, forgotten);
     assert_eq!(world.within(forget), Ok(true));
-    let kept = world.within(keeping).expect("it runs").expect("it ends");
-    assert!(!kept.reports.is_empty(), "{kept:?}");
-    assert_eq!(world.within(home.kept()), Ok(Vec::new()));
+    let republished = world.within(keeping).expect("it runs").expect("it ends");
+    assert!(!republished.reports.is_empty(), "{republished:?}");
+    assert_eq!(world.within(home.republished()), Ok(Vec::new()));
 
     let left = keep(Id::new([2; 20]));
     world.wait_for("the first keeps it", || async {
-        !home.kept().await.expect("it runs").is_empty()
+        !home.republished().await.expect("it runs").is_empty()
     });
     left.abort();
     world.wait_for("all keep it", || async {
-        let kept = home.kept().await.expect("it runs");
-        let mut stored = kept.iter().map(|kept| kept.stored);
-        kept.len() == usize::from(ADDRESSES) && stored.all(|stored| stored == Some(8))
+        let republished = home.republished().await.expect("it runs");
+        let mut stored = republished.iter().map(|republished| republished.stored);
+        republished.len() == usize::from(ADDRESSES) && stored.all(|stored| stored == Some(8))
     });
 }

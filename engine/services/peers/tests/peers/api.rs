@@ -78,8 +78,12 @@ fn a_host_with_several_addresses_is_a_peer_at_each() {
     let found = node.runtime.block_on(network.get_peers(5, torrent));
     let expected = [1, 2, 3].map(|n| SocketAddr::from(([127, 0, 14, n], 4242)));
     assert_eq!(found.expect("it ends").peers, expected);
-    let kept = node.get("/v1/dht/kept").expect_json();
-    assert_eq!(kept["kept"].as_array().map(Vec::len), Some(3), "{kept}");
+    let republished = node.get("/v1/dht/kept").expect_json();
+    assert_eq!(
+        republished["kept"].as_array().map(Vec::len),
+        Some(3),
+        "{republished}"
+    );
     let known = node.get("/v1/dht/nodes").expect_json();
     let known = known["nodes"].as_array().expect("a list").iter();
     let known: Vec<_> = known.map(|node| node.to_string()).collect();

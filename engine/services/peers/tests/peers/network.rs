@@ -24,18 +24,18 @@ pub const TIMEOUT: Duration = Duration::from_secs(60);
 pub struct World {
     pub runtime: Runtime,
     pub host: Host,
-    _folder: TempDir,
+    _directory: TempDir,
 }
 
 impl World {
     pub fn new() -> World {
-        let folder = tempfile::tempdir().expect("a folder");
+        let directory = tempfile::tempdir().expect("a folder");
         let runtime = Runtime::new().expect("a runtime");
-        let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
+        let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
         World {
             runtime,
             host,
-            _folder: folder,
+            _directory: directory,
         }
     }
 
@@ -50,10 +50,14 @@ impl World {
     }
 
     /// Waits until something is the case.
-    pub fn wait_for<F: Future<Output = bool>>(&self, what: &str, mut check: impl FnMut() -> F) {
+    pub fn wait_for<F: Future<Output = bool>>(
+        &self,
+        description: &str,
+        mut check: impl FnMut() -> F,
+    ) {
         let end = self.host.now().saturating_add(TIMEOUT);
         while !self.within(check()) {
-            assert!(self.host.now() < end, "in vain: {what}");
+            assert!(self.host.now() < end, "in vain: {description}");
             self.runtime
                 .block_on(self.host.sleep(Duration::from_millis(20)));
         }
@@ -126,8 +130,8 @@ fn finds_the_closest(world: &World, handle: &DhtHandle) {
         // Every hop was named by one that had answered by then.
         for hop in &report.hops {
             if let Some(by) = hop.named_by {
-                let answered = report.hops[by].answered_after.expect("it named somebody");
-                assert!(answered <= hop.asked_after);
+                let responded_after = report.hops[by].answered_after.expect("it named somebody");
+                assert!(responded_after <= hop.asked_after);
             }
         }
     }
@@ -168,8 +172,8 @@ fn a_crawl_finds_every_node() {
             let outcome = handle.lookup(0, region.0).await.expect("it ends");
             for report in &outcome.reports {
                 let hops = report.hops.iter();
-                let answered = hops.filter(|hop| hop.answered_after.is_some());
-                crawl.found(region, &report.closest, answered.map(|hop| hop.node));
+                let responsive = hops.filter(|hop| hop.answered_after.is_some());
+                crawl.found(region, &report.closest, responsive.map(|hop| hop.node));
             }
         }
         let found: BTreeSet<Id> = crawl.nodes().keys().copied().collect();
@@ -216,7 +220,7 @@ fn a_node_in_both_families_has_one_id_and_asks_in_both() {
 }
 
 #[test]
-fn what_cannot_be_is_refused() {
+fn what_cannot_be_is_rejected() {
     let world = World::new();
     let handle = world.network(2, false);
     let target = Id::ZERO;
@@ -225,12 +229,12 @@ fn what_cannot_be_is_refused() {
     let contacts = world.within(handle.contacts(9));
     assert_eq!(contacts, Err(DhtError::NoSuchNode(9)));
     let find = holdfast_kademlia::Request::FindNode { target };
-    let kept = world.within(handle.keep(0, find));
-    assert_eq!(kept, Err(DhtError::NotKept));
+    let result = world.within(handle.keep(0, find));
+    assert_eq!(result, Err(DhtError::NotKept));
 
     // An address that is taken is said, and what was bound before is free again.
-    let taken = handle.addresses(0)[0].expect("in IPv4");
-    let SocketAddr::V4(taken_v4) = taken else {
+    let in_use = handle.addresses(0)[0].expect("in IPv4");
+    let SocketAddr::V4(taken_v4) = in_use else {
         panic!("in IPv4");
     };
     let node = LocalNode {
@@ -245,15 +249,15 @@ fn what_cannot_be_is_refused() {
         .runtime
         .block_on(Dht::start(&world.host, more.clone()));
     match started {
-        Err(StartError::Bind { address, .. }) => assert_eq!(address, taken),
-        Ok(_) => panic!("two nodes at {taken}"),
+        Err(StartError::Bind { address, .. }) => assert_eq!(address, in_use),
+        Ok(_) => panic!("two nodes at {in_use}"),
         Err(error) => panic!("{error}"),
     }
     world.within(handle.shutdown());
     let stopped = world.within(handle.lookup(0, target));
     assert_eq!(stopped, Err(DhtError::Stopped));
     let again = world.start(more);
-    assert_eq!(again.addresses(0)[0], Some(taken));
+    assert_eq!(again.addresses(0)[0], Some(in_use));
 }
 
 #[test]

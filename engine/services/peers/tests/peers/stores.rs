@@ -2,7 +2,7 @@
 
 use crate::network::{World, settings, v4};
 use holdfast_kademlia::{Id, Request, item::ItemError};
-use holdfast_peers::{DhtError, Found, KeptKind, NewItem, Settings};
+use holdfast_peers::{DhtError, Found, NewItem, RepublishKind, Settings};
 use std::num::NonZeroU16;
 
 const SEED: [u8; 32] = [9; 32];
@@ -57,10 +57,10 @@ fn mutable_items_change_by_their_owner_and_by_comparison() {
     assert_eq!(value_at(8), (b"3:two".to_vec(), Some(2)));
     // The one that was compared with is no longer there.
     let late = put(signed(3, "three", Some(1)));
-    assert_eq!((late.stored(), late.refused_with(301)), (0, 8));
+    assert_eq!((late.stored(), late.rejected_with(301)), (0, 8));
     // It does not go back.
     let old = put(signed(1, "one", None));
-    assert_eq!((old.stored(), old.refused_with(302)), (0, 8));
+    assert_eq!((old.stored(), old.rejected_with(302)), (0, 8));
     assert_eq!(value_at(20), (b"3:two".to_vec(), Some(2)));
     // Who does not know the salt finds nothing, those that store it included.
     for node in 0..handle.nodes() {
@@ -70,7 +70,7 @@ fn mutable_items_change_by_their_owner_and_by_comparison() {
 }
 
 #[test]
-fn a_lookup_tells_what_it_finds_on_its_way() {
+fn a_lookup_streams_what_it_finds_on_its_way() {
     let world = World::new();
     let handle = world.network(20, false);
     let info_hash = Id::new([4; 20]);
@@ -81,21 +81,21 @@ fn a_lookup_tells_what_it_finds_on_its_way() {
         no_seeds: false,
     };
     let mut lookup = handle.begin(2, request).expect("it runs");
-    let mut told = Vec::new();
+    let mut streamed = Vec::new();
     while let Some(found) = world.within(lookup.next()) {
         let Found::Peers(peers) = found else {
             panic!("peers: {found:?}");
         };
-        told.extend(peers);
+        streamed.extend(peers);
     }
     let outcome = world.within(lookup.finish()).expect("it ends");
-    told.sort();
-    assert_eq!(told, outcome.peers);
-    assert_eq!(told, [handle.addresses(1)[0].expect("in IPv4")]);
+    streamed.sort();
+    assert_eq!(streamed, outcome.peers);
+    assert_eq!(streamed, [handle.addresses(1)[0].expect("in IPv4")]);
 }
 
 #[test]
-fn what_is_kept_is_listed_until_it_is_forgotten() {
+fn what_is_republished_is_listed_until_it_is_forgotten() {
     let world = World::new();
     let handle = world.network(20, false);
     let item = NewItem::signed(&SEED, b"", 1, NewItem::text(b"kept"), Some(0));
@@ -103,23 +103,28 @@ fn what_is_kept_is_listed_until_it_is_forgotten() {
     let target = item.target();
     let put = world.within(handle.keep(2, item.into_request()));
     assert_eq!(put.expect("it ends").stored(), 8);
-    let kept = world.within(handle.kept()).expect("it runs");
-    let [kept] = &kept[..] else {
-        panic!("one: {kept:?}");
+    let republished = world.within(handle.republished()).expect("it runs");
+    let [republished] = &republished[..] else {
+        panic!("one: {republished:?}");
     };
     assert_eq!(
-        (kept.node, kept.kind, kept.target, kept.stored),
-        (Some(2), KeptKind::Item, target, Some(8))
+        (
+            republished.node,
+            republished.kind,
+            republished.target,
+            republished.stored
+        ),
+        (Some(2), RepublishKind::Item, target, Some(8))
     );
-    assert!(kept.next > holdfast_peers::ITEM_INTERVAL * 8 / 10);
-    for was_kept in [true, false] {
-        let forgotten = world.within(handle.forget(2, KeptKind::Item, target));
-        assert_eq!(forgotten, Ok(was_kept));
+    assert!(republished.next > holdfast_peers::ITEM_INTERVAL * 8 / 10);
+    for was_present in [true, false] {
+        let forgotten = world.within(handle.forget(2, RepublishKind::Item, target));
+        assert_eq!(forgotten, Ok(was_present));
     }
 }
 
 #[test]
-fn what_no_node_would_take_is_refused_at_once() {
+fn what_no_node_would_take_is_rejected_at_once() {
     let world = World::new();
     let handle = world.start(Settings {
         nodes: vec![v4()],
@@ -140,7 +145,7 @@ fn what_no_node_would_take_is_refused_at_once() {
     };
     let put = world.within(handle.put(0, NewItem::of(forged.clone())));
     assert_eq!(put, Err(DhtError::Invalid(ItemError::WrongSignature)));
-    let kept = world.within(handle.keep(0, Request::Put(forged)));
-    assert_eq!(kept, Err(DhtError::Invalid(ItemError::WrongSignature)));
-    assert_eq!(world.within(handle.kept()), Ok(Vec::new()));
+    let result = world.within(handle.keep(0, Request::Put(forged)));
+    assert_eq!(result, Err(DhtError::Invalid(ItemError::WrongSignature)));
+    assert_eq!(world.within(handle.republished()), Ok(Vec::new()));
 }

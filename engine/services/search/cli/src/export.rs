@@ -220,11 +220,11 @@ impl Target {
     }
 
     async fn write(&mut self, body: String) -> Result<(), Failure> {
-        let answer = match self {
+        let response = match self {
             Target::File(_, file) => return Ok(file.write_all(body.as_bytes())?),
             Target::Cluster(cluster) => cluster.put("_bulk", "application/x-ndjson", body).await?,
         };
-        let mut items = answer["items"]
+        let mut items = response["items"]
             .as_array()
             .into_iter()
             .flatten()
@@ -234,7 +234,7 @@ impl Target {
                 "the target rejected document {}: {}",
                 item["_id"], item["error"]["reason"]
             ))),
-            None if answer["errors"] == false => Ok(()),
+            None if response["errors"] == false => Ok(()),
             None => Err(Failure::Incomplete(
                 "the target did not return a valid Elasticsearch response".to_owned(),
             )),

@@ -32,7 +32,7 @@ use std::{
 /// The maximum size of the documents in one request, unless a single document is larger.
 const BATCH_BYTES: usize = 1 << 20;
 /// The maximum number of rejections printed.
-const TOLD: u64 = 100;
+const MAX_PRINTED_REJECTIONS: u64 = 100;
 
 /// Add documents from files or directories to an index
 ///
@@ -63,14 +63,14 @@ pub struct Index {
 
 /// An import in progress.
 struct Import<'a> {
-    asked: &'a Index,
+    arguments: &'a Index,
     client: Client,
     known: Known,
     /// Documents to send, each with its file and line.
     batch: Vec<(Put, String)>,
     bytes: usize,
     written: WritesReply,
-    refused: u64,
+    rejected: u64,
     skipped: u64,
     progress: ProgressBar,
 }
@@ -92,20 +92,20 @@ impl Index {
         };
         let (written, progress) = (WritesReply::default(), progress());
         let mut import = Import {
-            asked: &self,
+            arguments: &self,
             client,
             known,
             batch: Vec::new(),
             bytes: 0,
             written,
-            refused: 0,
+            rejected: 0,
             skipped: 0,
             progress,
         };
         let types = self
             .types
             .iter()
-            .map(|given| given.rsplit_once('=').unwrap_or((given, "")));
+            .map(|argument| argument.rsplit_once('=').unwrap_or((argument, "")));
         import
             .define(
                 types
@@ -171,27 +171,27 @@ impl Import<'_> {
     async fn add_file(&mut self, file: &Path) -> Result<(), Failure> {
         let name = file.strip_prefix(".").unwrap_or(file).display().to_string();
         self.progress.set_message(name.clone());
-        let is_named = self.asked.paths.iter().any(|named| named == file);
+        let is_named = self.arguments.paths.iter().any(|named| named == file);
         let decode = if is_named { decode_named } else { decode_found };
         match read_input(file, MAX_FILE_BYTES)
             .map_err(|error| error.to_string())
-            .and_then(|bytes| decode(bytes, &self.asked.options))
+            .and_then(|bytes| decode(bytes, &self.arguments.options))
         {
             Ok(Some(text)) => self.add_text(&name, &text).await?,
             Ok(None) if is_named => {
-                self.refuse(&name, "not a text file; save it as CSV, JSON or plain text")
+                self.reject(&name, "not a text file; save it as CSV, JSON or plain text")
             }
             Ok(None) => self.skipped += 1,
-            Err(fault) => self.refuse(&name, &fault),
+            Err(fault) => self.reject(&name, &fault),
         }
         Ok(())
     }
 
     async fn add_text(&mut self, name: &str, text: &str) -> Result<(), Failure> {
-        let format = self.asked.format(name, text);
-        let mut read = format.read_with(name, text, &self.known, &self.asked.options);
+        let format = self.arguments.format(name, text);
+        let mut read = format.read_with(name, text, &self.known, &self.arguments.options);
         if !read.mappings.is_empty() && self.learn_fields().await? {
-            read = format.read_with(name, text, &self.known, &self.asked.options);
+            read = format.read_with(name, text, &self.known, &self.arguments.options);
         }
         self.define(read.mappings).await?;
         read.doubts
@@ -209,19 +209,19 @@ impl Import<'_> {
             None => format!("input-{:08x}", crc32c::crc32c(text.as_bytes())),
         };
         for record in read.records {
-            let place = format!("{name}, line {}", record.line);
-            match record.identified(&origin, self.asked.id.as_deref()) {
+            let location = format!("{name}, line {}", record.line);
+            match record.identified(&origin, self.arguments.id.as_deref()) {
                 Ok((id, source)) => {
                     self.add(
                         Put {
                             id,
                             document: RawValue::from_string(source).map_err(io::Error::from)?,
                         },
-                        place,
+                        location,
                     )
                     .await?
                 }
-                Err(fault) => self.refuse(&place, &fault),
+                Err(fault) => self.reject(&location, &fault),
             }
         }
         Ok(())
@@ -231,7 +231,7 @@ impl Import<'_> {
         if !mappings.is_empty() {
             let target = format!(
                 "/elasticsearch/{}/_mapping",
-                percent_encode(self.asked.index.as_bytes())
+                percent_encode(self.arguments.index.as_bytes())
             );
             self.client
                 .send(
@@ -249,28 +249,28 @@ impl Import<'_> {
         self.send().await?;
         let known = std::mem::replace(
             &mut self.known.fields,
-            self.asked.show(&self.client).await?.fields,
+            self.arguments.show(&self.client).await?.fields,
         );
         Ok(known != self.known.fields)
     }
 
-    async fn add(&mut self, put: Put, place: String) -> Result<(), Failure> {
+    async fn add(&mut self, put: Put, location: String) -> Result<(), Failure> {
         let bytes = put.id.len() + put.document.get().len() + 128;
         if self.bytes + bytes > BATCH_BYTES {
             self.send().await?;
         }
         self.bytes += bytes;
-        self.batch.push((put, place));
+        self.batch.push((put, location));
         Ok(())
     }
 
     async fn send(&mut self) -> Result<(), Failure> {
-        let (put, places): (_, Vec<String>) = self.batch.drain(..).unzip();
+        let (put, locations): (_, Vec<String>) = self.batch.drain(..).unzip();
         if std::mem::take(&mut self.bytes) == 0 {
             return Ok(());
         }
         let request = WritesRequest {
-            index: self.asked.index.clone(),
+            index: self.arguments.index.clone(),
             put,
             delete: Vec::new(),
         };
@@ -280,36 +280,35 @@ impl Import<'_> {
             .await
         {
             Ok(reply) => {
-                reply
-                    .refused
-                    .iter()
-                    .for_each(|refused| self.refuse(&places[refused.place], &refused.reason));
+                reply.refused.iter().for_each(|rejection| {
+                    self.reject(&locations[rejection.place], &rejection.reason)
+                });
                 self.written.created += reply.created;
                 self.written.replaced += reply.replaced;
             }
             Err(error)
-                if error.problem_kind() == Some(ProblemKind::TooLarge) && places.len() == 1 =>
+                if error.problem_kind() == Some(ProblemKind::TooLarge) && locations.len() == 1 =>
             {
-                self.refuse(&places[0], &error.to_string())
+                self.reject(&locations[0], &error.to_string())
             }
             Err(error) => {
                 self.progress.suspend(|| {
                     eprintln!(
                         "stopped at {}; it is safe to run the same command again",
-                        places[0]
+                        locations[0]
                     )
                 });
                 return Err(error.into());
             }
         }
-        self.progress.inc(places.len() as u64);
+        self.progress.inc(locations.len() as u64);
         Ok(())
     }
 
-    fn refuse(&mut self, place: &str, fault: &str) {
-        self.refused += 1;
-        if self.refused <= TOLD {
-            self.progress.suspend(|| eprintln!("{place}: {fault}"));
+    fn reject(&mut self, location: &str, fault: &str) {
+        self.rejected += 1;
+        if self.rejected <= MAX_PRINTED_REJECTIONS {
+            self.progress.suspend(|| eprintln!("{location}: {fault}"));
         }
     }
 
@@ -319,10 +318,10 @@ impl Import<'_> {
             WritesReply {
                 created, replaced, ..
             },
-        ) = (self.asked.show(&self.client).await?, &self.written);
+        ) = (self.arguments.show(&self.client).await?, &self.written);
         if connection.json {
             print_json(
-                &json!({"created": created, "replaced": replaced, "refused": self.refused, "skipped": self.skipped, "index": index}),
+                &json!({"created": created, "replaced": replaced, "refused": self.rejected, "skipped": self.skipped, "index": index}),
             )?;
         } else {
             let (name, documents, version) = (&index.index, index.documents, index.version);
@@ -335,10 +334,10 @@ impl Import<'_> {
         if self.skipped > 0 {
             eprintln!("non-text files skipped: {}", self.skipped);
         }
-        match self.refused {
+        match self.rejected {
             0 => Ok(()),
-            refused => Err(Failure::Incomplete(format!(
-                "{refused} rejected; see the errors above"
+            rejected => Err(Failure::Incomplete(format!(
+                "{rejected} rejected; see the errors above"
             ))),
         }
     }

@@ -71,22 +71,22 @@ pub struct Unit(char);
 #[derive(Clone, Debug)]
 pub struct DateFormat {
     text: String,
-    ways: Vec<Way>,
+    ways: Vec<Layout>,
     /// Whether the format has a name or a letter that data version 22 added.
     is_later: bool,
 }
 
 #[derive(Clone, Debug)]
-enum Way {
+enum Layout {
     /// ISO 8601, which may end after any part.
-    Iso(Vec<Piece>),
+    Iso(Vec<Item>),
     /// A count of units since the epoch, with the unit length in milliseconds.
     Epoch(i64),
-    Pattern(Vec<Piece>),
+    Pattern(Vec<Item>),
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Piece {
+enum Item {
     Literal(char),
     /// A pattern letter and its repeat count.
     Part(char, usize),
@@ -266,39 +266,41 @@ impl Default for DateFormat {
 impl DateFormat {
     /// Parses format names and patterns such as `dd.MM.yyyy`, separated by `||`.
     pub fn new(text: &str) -> Result<DateFormat, String> {
-        let way = |name: &str| match name.strip_prefix("strict_").unwrap_or(name) {
+        let layout = |name: &str| match name.strip_prefix("strict_").unwrap_or(name) {
             "date_optional_time"
             | "date_optional_time_nanos"
             | "date_time"
             | "date_time_no_millis"
-            | "iso8601" => pieces(ISO).map(Way::Iso),
-            "epoch_millis" => Ok(Way::Epoch(1)),
-            "epoch_second" => Ok(Way::Epoch(1000)),
-            "date" | "year_month_day" => pieces("yyyy-MM-dd").map(Way::Pattern),
-            "date_hour_minute_second" => pieces("yyyy-MM-dd'T'HH:mm:ss").map(Way::Pattern),
-            "basic_date" => pieces("yyyyMMdd").map(Way::Pattern),
-            "year_month" => pieces("yyyy-MM").map(Way::Pattern),
-            "year" => pieces("yyyy").map(Way::Pattern),
+            | "iso8601" => parse_pattern(ISO).map(Layout::Iso),
+            "epoch_millis" => Ok(Layout::Epoch(1)),
+            "epoch_second" => Ok(Layout::Epoch(1000)),
+            "date" | "year_month_day" => parse_pattern("yyyy-MM-dd").map(Layout::Pattern),
+            "date_hour_minute_second" => {
+                parse_pattern("yyyy-MM-dd'T'HH:mm:ss").map(Layout::Pattern)
+            }
+            "basic_date" => parse_pattern("yyyyMMdd").map(Layout::Pattern),
+            "year_month" => parse_pattern("yyyy-MM").map(Layout::Pattern),
+            "year" => parse_pattern("yyyy").map(Layout::Pattern),
             short => match LATER_NAMES.iter().find(|(known, _)| *known == short) {
-                Some((_, pattern)) => pieces(pattern).map(Way::Pattern),
-                None => pieces(name).map(Way::Pattern),
+                Some((_, pattern)) => parse_pattern(pattern).map(Layout::Pattern),
+                None => parse_pattern(name).map(Layout::Pattern),
             },
         };
         let names = text.split("||").map(str::trim);
-        let ways: Vec<Way> = names.clone().map(way).collect::<Result<_, _>>()?;
+        let ways: Vec<Layout> = names.clone().map(layout).collect::<Result<_, _>>()?;
         let has_later_name = names.clone().any(|name| {
             LATER_NAMES
                 .iter()
                 .any(|(known, _)| *known == name.trim_start_matches("strict_"))
         });
-        let is_later_part = |piece: &Piece| match piece {
-            Piece::Part(letter, _) => LATER_PARTS.contains(*letter),
-            Piece::SectionStart | Piece::SectionEnd => true,
-            Piece::Literal(_) => false,
+        let is_later_part = |item: &Item| match item {
+            Item::Part(letter, _) => LATER_PARTS.contains(*letter),
+            Item::SectionStart | Item::SectionEnd => true,
+            Item::Literal(_) => false,
         };
-        let has_later_part = ways
-            .iter()
-            .any(|way| matches!(way, Way::Pattern(pieces) if pieces.iter().any(is_later_part)));
+        let has_later_part = ways.iter().any(
+            |layout| matches!(layout, Layout::Pattern(items) if items.iter().any(is_later_part)),
+        );
         Ok(DateFormat {
             text: text.to_owned(),
             ways,
@@ -313,10 +315,10 @@ impl DateFormat {
 
     /// Returns whether the format has an optional section, which needs data version 29.
     pub(crate) fn has_sections(&self) -> bool {
-        let is_start = |piece: &Piece| matches!(piece, Piece::SectionStart);
+        let is_start = |item: &Item| matches!(item, Item::SectionStart);
         self.ways
             .iter()
-            .any(|way| matches!(way, Way::Pattern(pieces) if pieces.iter().any(is_start)))
+            .any(|layout| matches!(layout, Layout::Pattern(items) if items.iter().any(is_start)))
     }
 
     /// Parses a date. `zone` applies unless the date has an offset.
@@ -335,7 +337,7 @@ impl DateFormat {
         let date = self
             .ways
             .iter()
-            .find_map(|way| way.read(text, zone, rounding, self));
+            .find_map(|layout| layout.read(text, zone, rounding, self));
         date.ok_or_else(|| {
             format!(
                 "[{}] is not a valid date in format [{}]",
@@ -395,18 +397,18 @@ impl DateFormat {
             .trim_end_matches('0')
             .len();
         match (&self.ways[0], time) {
-            (Way::Iso(pieces), Ok(time)) if needed > 3 => {
-                let widened = |piece: &Piece| match piece {
-                    Piece::Part('S', _) => Piece::Part('S', needed),
+            (Layout::Iso(items), Ok(time)) if needed > 3 => {
+                let widened = |item: &Item| match item {
+                    Item::Part('S', _) => Item::Part('S', needed),
                     other => *other,
                 };
-                pieces
+                items
                     .iter()
-                    .map(|piece| widened(piece).print(&time))
+                    .map(|item| widened(item).print(&time))
                     .collect()
             }
-            (Way::Pattern(pieces), Ok(time)) => {
-                pieces.iter().map(|piece| piece.print(&time)).collect()
+            (Layout::Pattern(items), Ok(time)) => {
+                items.iter().map(|item| item.print(&time)).collect()
             }
             _ => self.print(nanos.div_euclid(NANOS_PER_MILLI), zone),
         }
@@ -415,45 +417,45 @@ impl DateFormat {
     /// Formats a date.
     pub fn print(&self, date: i64, zone: &Zone) -> String {
         match (&self.ways[0], zone.at(date)) {
-            (Way::Epoch(unit), _) => date.div_euclid(*unit).to_string(),
-            (Way::Iso(pieces) | Way::Pattern(pieces), Some(time)) => {
+            (Layout::Epoch(unit), _) => date.div_euclid(*unit).to_string(),
+            (Layout::Iso(items) | Layout::Pattern(items), Some(time)) => {
                 let omits_millis = self
                     .text
                     .split("||")
                     .next()
                     .is_some_and(|name| name.ends_with("no_millis"));
-                let shown = pieces.iter().filter(|piece| {
-                    !(omits_millis && matches!(piece, Piece::Literal('.') | Piece::Part('S', _)))
+                let shown = items.iter().filter(|item| {
+                    !(omits_millis && matches!(item, Item::Literal('.') | Item::Part('S', _)))
                 });
-                shown.map(|piece| piece.print(&time)).collect()
+                shown.map(|item| item.print(&time)).collect()
             }
             (_, None) => date.to_string(),
         }
     }
 }
 
-fn pieces(pattern: &str) -> Result<Vec<Piece>, String> {
-    let (mut pieces, mut is_quoted) = (Vec::new(), false);
+fn parse_pattern(pattern: &str) -> Result<Vec<Item>, String> {
+    let (mut items, mut is_quoted) = (Vec::new(), false);
     let mut open_sections = 0_usize;
     for written in pattern.chars() {
         let letter = if written == 'u' { 'y' } else { written };
-        match pieces.last_mut() {
+        match items.last_mut() {
             _ if letter == '\'' => is_quoted = !is_quoted,
             _ if !is_quoted && letter == '[' => {
                 open_sections += 1;
-                pieces.push(Piece::SectionStart);
+                items.push(Item::SectionStart);
             }
             _ if !is_quoted && letter == ']' && open_sections > 0 => {
                 open_sections -= 1;
-                pieces.push(Piece::SectionEnd);
+                items.push(Item::SectionEnd);
             }
-            _ if is_quoted || !letter.is_ascii_alphabetic() => pieces.push(Piece::Literal(written)),
-            Some(Piece::Part(last, count @ ..9)) if *last == letter => *count += 1,
+            _ if is_quoted || !letter.is_ascii_alphabetic() => items.push(Item::Literal(written)),
+            Some(Item::Part(last, count @ ..9)) if *last == letter => *count += 1,
             _ if PARTS.contains(letter)
                 || LATER_PARTS.contains(letter)
                 || "XZ".contains(letter) =>
             {
-                pieces.push(Piece::Part(letter, 1))
+                items.push(Item::Part(letter, 1))
             }
             _ => {
                 return Err(format!(
@@ -462,7 +464,7 @@ fn pieces(pattern: &str) -> Result<Vec<Piece>, String> {
             }
         }
     }
-    Ok(pieces)
+    Ok(items)
 }
 
 /// The progress of reading a date.
@@ -478,32 +480,32 @@ struct Reading<'a> {
 
 impl Reading<'_> {
     /// Consumes the text of a literal or a part.
-    fn read(&mut self, piece: Piece) -> Option<()> {
+    fn read(&mut self, item: Item) -> Option<()> {
         let text = self.rest;
-        self.rest = match piece {
-            Piece::SectionStart | Piece::SectionEnd => text,
-            Piece::Literal(letter) => text.strip_prefix(letter)?,
-            Piece::Part('X' | 'Z', _) => {
+        self.rest = match item {
+            Item::SectionStart | Item::SectionEnd => text,
+            Item::Literal(letter) => text.strip_prefix(letter)?,
+            Item::Part('X' | 'Z', _) => {
                 let rest = text.trim_start_matches(|letter: char| {
                     letter.is_ascii_digit() || "Z+-:".contains(letter)
                 });
                 self.zone = offset(&text[..text.len() - rest.len()])?;
                 rest
             }
-            Piece::Part('E', count) => read_name(text, &WEEKDAYS, count)?.1,
-            Piece::Part('e', count) => read_part(text, 'e', count)?.1,
-            Piece::Part('a', _) => {
+            Item::Part('E', count) => read_name(text, &WEEKDAYS, count)?.1,
+            Item::Part('e', count) => read_part(text, 'e', count)?.1,
+            Item::Part('a', _) => {
                 let (half, rest) = read_name(text, &["AM", "PM"], 4)?;
                 self.afternoon = Some(12 * (half - 1));
                 rest
             }
-            Piece::Part('h', count) => {
+            Item::Part('h', count) => {
                 let (hour, rest) =
                     read_part(text, 'h', count).filter(|(hour, _)| (1..=12).contains(hour))?;
                 self.parts[3] = hour;
                 rest
             }
-            Piece::Part(letter, count) => {
+            Item::Part(letter, count) => {
                 let (number, rest) = read_part(text, letter, count)?;
                 self.parts[PARTS.find(letter)?] = number;
                 rest
@@ -513,17 +515,17 @@ impl Reading<'_> {
     }
 
     /// Consumes a pattern with optional sections. A section that does not match in full consumes nothing.
-    fn read_sections(&mut self, pieces: &[Piece]) -> Option<()> {
+    fn read_sections(&mut self, items: &[Item]) -> Option<()> {
         let mut starts = Vec::new();
         // The depth inside a section that did not match.
         let mut skipped = 0_usize;
-        for piece in pieces {
-            match (piece, skipped) {
-                (Piece::SectionStart, 0) => starts.push(self.clone()),
-                (Piece::SectionEnd, 0) => drop(starts.pop()),
-                (Piece::SectionStart, _) => skipped += 1,
-                (Piece::SectionEnd, _) => skipped -= 1,
-                (_, 0) if self.read(*piece).is_none() => {
+        for item in items {
+            match (item, skipped) {
+                (Item::SectionStart, 0) => starts.push(self.clone()),
+                (Item::SectionEnd, 0) => drop(starts.pop()),
+                (Item::SectionStart, _) => skipped += 1,
+                (Item::SectionEnd, _) => skipped -= 1,
+                (_, 0) if self.read(*item).is_none() => {
                     *self = starts.pop()?;
                     skipped = 1;
                 }
@@ -534,20 +536,20 @@ impl Reading<'_> {
     }
 
     /// Consumes a pattern without sections. An offset at its end may be absent.
-    fn read_all(&mut self, way: &Way, pieces: &[Piece], format: &DateFormat) -> Option<()> {
+    fn read_all(&mut self, layout: &Layout, items: &[Item], format: &DateFormat) -> Option<()> {
         let mut may_have_offset = false;
-        for (index, piece) in pieces.iter().enumerate() {
-            let is_offset = matches!(piece, Piece::Part('X' | 'Z', _));
-            may_have_offset = match piece {
-                Piece::Literal(letter) => {
-                    matches!(way, Way::Iso(_)) && !self.rest.starts_with(*letter)
+        for (index, item) in items.iter().enumerate() {
+            let is_offset = matches!(item, Item::Part('X' | 'Z', _));
+            may_have_offset = match item {
+                Item::Literal(letter) => {
+                    matches!(layout, Layout::Iso(_)) && !self.rest.starts_with(*letter)
                 }
-                _ => is_offset && !(format.is_later && index + 1 < pieces.len()),
+                _ => is_offset && !(format.is_later && index + 1 < items.len()),
             };
             if may_have_offset {
                 break;
             }
-            self.read(*piece)?;
+            self.read(*item)?;
             if is_offset && self.rest.is_empty() {
                 return None;
             }
@@ -559,7 +561,7 @@ impl Reading<'_> {
     }
 }
 
-impl Way {
+impl Layout {
     /// Returns the milliseconds of a date, and the nanoseconds beyond them.
     fn read(
         &self,
@@ -568,9 +570,9 @@ impl Way {
         rounding: Rounding,
         format: &DateFormat,
     ) -> Option<(i64, i64)> {
-        let pieces = match self {
-            Way::Epoch(unit) => return read_epoch(text, *unit, zone),
-            Way::Iso(pieces) | Way::Pattern(pieces) => pieces,
+        let items = match self {
+            Layout::Epoch(unit) => return read_epoch(text, *unit, zone),
+            Layout::Iso(items) | Layout::Pattern(items) => items,
         };
         let mut reading = Reading {
             rest: text,
@@ -581,13 +583,10 @@ impl Way {
             zone: zone.0.clone(),
             afternoon: None,
         };
-        if pieces
-            .iter()
-            .any(|piece| matches!(piece, Piece::SectionStart))
-        {
-            reading.read_sections(pieces)?;
+        if items.iter().any(|item| matches!(item, Item::SectionStart)) {
+            reading.read_sections(items)?;
         } else {
-            reading.read_all(self, pieces, format)?;
+            reading.read_all(self, items, format)?;
         }
 
         let Reading {
@@ -658,7 +657,7 @@ fn read_name<'a>(text: &'a str, names: &[&str], count: usize) -> Option<(i32, &'
 
 /// Reads one part of a date. Returns its number, and the rest of the text.
 fn read_part(text: &str, letter: char, count: usize) -> Option<(i32, &str)> {
-    let (least, most) = match (letter, count) {
+    let (min, max) = match (letter, count) {
         ('M', 3..) => return read_name(text, &MONTHS, count),
         ('S', _) => (1, 9),
         (_, 2) => (2, 2),
@@ -667,11 +666,11 @@ fn read_part(text: &str, letter: char, count: usize) -> Option<(i32, &str)> {
     };
     let (digits, rest) = text.split_at(
         text.bytes()
-            .take(most)
+            .take(max)
             .take_while(u8::is_ascii_digit)
             .count(),
     );
-    let number: i64 = digits.parse().ok().filter(|_| digits.len() >= least)?;
+    let number: i64 = digits.parse().ok().filter(|_| digits.len() >= min)?;
     let number = match (letter, count) {
         ('S', _) => number * 10_i64.pow(9 - digits.len() as u32),
         ('y', 2) => 2000 + number,
@@ -680,12 +679,12 @@ fn read_part(text: &str, letter: char, count: usize) -> Option<(i32, &str)> {
     Some((number as i32, rest))
 }
 
-impl Piece {
+impl Item {
     fn print(self, time: &ZonedDateTime) -> String {
         let (letter, count) = match self {
-            Piece::Literal(letter) => return letter.to_string(),
-            Piece::SectionStart | Piece::SectionEnd => return String::new(),
-            Piece::Part(letter, count) => (letter, count),
+            Item::Literal(letter) => return letter.to_string(),
+            Item::SectionStart | Item::SectionEnd => return String::new(),
+            Item::Part(letter, count) => (letter, count),
         };
         let month = MONTHS[time.month() as usize - 1];
         let weekday = time.weekday().to_monday_zero_offset();

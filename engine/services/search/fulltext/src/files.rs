@@ -33,11 +33,11 @@ struct Shared {
     /// Cached block ranges, by file. A range is stored contiguously, so that a cache hit needs no copy.
     cache: LruCache<(u64, Range<usize>), OwnedBytes, FnvBuildHasher>,
     bytes: usize,
-    most_bytes: usize,
+    max_bytes: usize,
     opened: u64,
     /// Files that no longer have readers.
     unused: Vec<(u64, SegmentReader)>,
-    damage: Option<(String, &'static str)>,
+    corruption: Option<(String, &'static str)>,
 }
 
 #[derive(Debug)]
@@ -50,15 +50,15 @@ struct File {
 }
 
 impl Files {
-    pub fn new(most_bytes: usize) -> Files {
+    pub fn new(max_bytes: usize) -> Files {
         let cache = LruCache::unbounded_with_hasher(FnvBuildHasher::default());
         Files(Arc::new(Mutex::new(Shared {
             cache,
             bytes: 0,
-            most_bytes,
+            max_bytes,
             opened: 0,
             unused: Vec::new(),
-            damage: None,
+            corruption: None,
         })))
     }
 
@@ -101,15 +101,15 @@ impl Files {
     }
 
     /// Returns the most recent corruption that a read detected.
-    pub fn damage(&self) -> Option<SegmentsError> {
+    pub fn corruption(&self) -> Option<SegmentsError> {
         self.lock()
-            .damage
+            .corruption
             .clone()
-            .map(|(file, why)| SegmentsError::Damaged { file, why })
+            .map(|(file, reason)| SegmentsError::Damaged { file, why: reason })
     }
 
-    pub fn clear_damage(&self) {
-        self.lock().damage = None;
+    pub fn clear_corruption(&self) {
+        self.lock().corruption = None;
     }
 }
 
@@ -124,11 +124,11 @@ impl File {
             )
         });
         let mut shared = self.files.lock();
-        if let Err(SegmentsError::Damaged { file, why }) = &read {
-            shared.damage = Some((file.clone(), why));
+        if let Err(SegmentsError::Damaged { file, why: reason }) = &read {
+            shared.corruption = Some((file.clone(), reason));
         }
         let bytes = OwnedBytes::new(read.map_err(io::Error::other)?);
-        if bytes.len() <= shared.most_bytes / 8
+        if bytes.len() <= shared.max_bytes / 8
             && shared
                 .cache
                 .put((self.number, blocks), bytes.clone())
@@ -136,7 +136,7 @@ impl File {
         {
             shared.bytes += bytes.len();
         }
-        while shared.bytes > shared.most_bytes
+        while shared.bytes > shared.max_bytes
             && let Some((_, oldest)) = shared.cache.pop_lru()
         {
             shared.bytes -= oldest.len();

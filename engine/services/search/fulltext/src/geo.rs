@@ -69,8 +69,8 @@ impl Point {
         if text.starts_with(['{', '[']) {
             return Point::read(&text.parse().map_err(|_| invalid(text))?);
         }
-        let pair = |one: Option<&str>, other: Option<&str>| {
-            Some((one?.trim().parse().ok()?, other?.trim().parse().ok()?))
+        let pair = |first: Option<&str>, other: Option<&str>| {
+            Some((first?.trim().parse().ok()?, other?.trim().parse().ok()?))
         };
         let coordinates = match text.to_ascii_uppercase().strip_prefix("POINT") {
             Some(rest) if rest.contains('(') => {
@@ -130,10 +130,10 @@ fn invalid(text: &str) -> String {
 /// Returns the south-west corner of a geohash cell.
 fn geohash_corner(hash: &str) -> Option<(f64, f64)> {
     let mut ranges: [(f64, f64); 2] = [(-180.0, 180.0), (-90.0, 90.0)];
-    for (place, letter) in hash.chars().take(12).enumerate() {
+    for (index, letter) in hash.chars().take(12).enumerate() {
         let digit = GEOHASH_DIGITS.find(letter)?;
         for bit in 0..5 {
-            let (low, high) = &mut ranges[(5 * place + bit) % 2];
+            let (low, high) = &mut ranges[(5 * index + bit) % 2];
             let middle = low.midpoint(*high);
             *if digit >> (4 - bit) & 1 == 1 {
                 low

@@ -10,6 +10,7 @@
 
 mod analysis;
 mod command;
+mod compat;
 pub mod date;
 mod definition;
 mod edition;
@@ -29,6 +30,7 @@ pub use command::{
     Action, AliasAction, AliasChange, Command, ConditionalWrite, Done, Effect, ExtendedCommand,
     ExternalVersion, TemplateKind, Write, WriteOptions, Written,
 };
+pub use compat::*;
 pub use definition::{
     Asking, Context, Definition, Encoding, Field, ID, Kind, Mismatch, Relation, Spread,
     change_settings, network,
@@ -42,7 +44,7 @@ pub use part::Document;
 pub use search::{
     Address, By, Clause, Completion, Explanation, Fragments, Highlighter, Hit, Hits,
     IntervalFilter, IntervalOrder, Intervals, Key, Matching, Missing, Page, Position, Scored,
-    Search, Similar, Sort, View, check_cancelled, while_wanted,
+    Search, Similar, Sort, View, check_cancelled, with_cancellation,
 };
 pub use store::{Absent, Store, StoreOptions};
 

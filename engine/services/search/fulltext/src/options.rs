@@ -8,7 +8,7 @@ use std::{cell::RefCell, str::FromStr};
 pub struct Options<'a> {
     name: &'a str,
     members: Option<&'a Map<String, Value>>,
-    asked: RefCell<Vec<&'static str>>,
+    queried: RefCell<Vec<&'static str>>,
 }
 
 impl<'a> Options<'a> {
@@ -23,13 +23,13 @@ impl<'a> Options<'a> {
         Ok(Options {
             name,
             members: value.as_object(),
-            asked: RefCell::new(Vec::with_capacity(16)),
+            queried: RefCell::new(Vec::with_capacity(16)),
         })
     }
 
     /// Returns a member, or `null`.
     pub fn value(&self, key: &'static str) -> &'a Value {
-        self.asked.borrow_mut().push(key);
+        self.queried.borrow_mut().push(key);
         self.members
             .and_then(|members| members.get(key))
             .unwrap_or(&Value::Null)
@@ -147,7 +147,7 @@ impl<'a> Options<'a> {
 
     /// Accepts and ignores members that do not affect results.
     pub fn ignore(&self, keys: &[&'static str]) {
-        self.asked.borrow_mut().extend(keys);
+        self.queried.borrow_mut().extend(keys);
     }
 
     /// Returns the members that have not been read.
@@ -158,17 +158,17 @@ impl<'a> Options<'a> {
             .flatten()
             .map(|(key, value)| (key.as_str(), value));
         members
-            .filter(|(key, _)| !self.asked.borrow().contains(key))
+            .filter(|(key, _)| !self.queried.borrow().contains(key))
             .collect()
     }
 
-    /// Returns the only member that has not been read. `what` describes it in the error.
-    pub fn other(&self, what: &str) -> Result<(&'a str, &'a Value), String> {
+    /// Returns the only member that has not been read. `label` describes it in the error.
+    pub fn other(&self, label: &str) -> Result<(&'a str, &'a Value), String> {
         match self.others()[..] {
             [only] => Ok(only),
-            [] => Err(format!("[{}] requires {what}", self.name)),
-            [(one, _), (two, _), ..] => Err(format!(
-                "[{}] accepts only {what}, but has both [{one}] and [{two}]",
+            [] => Err(format!("[{}] requires {label}", self.name)),
+            [(first, _), (two, _), ..] => Err(format!(
+                "[{}] accepts only {label}, but has both [{first}] and [{two}]",
                 self.name
             )),
         }
@@ -181,7 +181,7 @@ impl<'a> Options<'a> {
             Some((key, _)) => Err(format!(
                 "[{}] does not support [{key}]{}",
                 self.name,
-                instead(key, &self.asked.borrow())
+                instead(key, &self.queried.borrow())
             )),
         }
     }
@@ -210,12 +210,17 @@ pub fn instead(name: &str, known: &[&str]) -> String {
     let name = excerpt(name).to_lowercase();
     let closest = known
         .iter()
-        .map(|one| (strsim::osa_distance(&name, &one.to_lowercase()), one))
+        .map(|candidate| {
+            (
+                strsim::osa_distance(&name, &candidate.to_lowercase()),
+                candidate,
+            )
+        })
         .min();
     match closest {
         None => String::new(),
-        Some((edits, one)) if edits <= (name.len() / 3).min(2) => {
-            format!("; did you mean [{one}]?")
+        Some((edits, candidate)) if edits <= (name.len() / 3).min(2) => {
+            format!("; did you mean [{candidate}]?")
         }
         Some(_) => {
             let mut known = known.to_vec();
@@ -251,7 +256,7 @@ pub fn fits(pattern: &str, name: &str) -> bool {
         .and_then(|inner| {
             middle
                 .split('*')
-                .try_fold(inner, |rest, piece| Some(rest.split_once(piece)?.1))
+                .try_fold(inner, |rest, fragment| Some(rest.split_once(fragment)?.1))
         })
         .is_some()
 }

@@ -265,10 +265,10 @@ const MAX_PATH_BYTES: usize = 512;
 /// nothing changes.
 pub fn merged(source: &str, change: &str) -> Result<Option<String>, String> {
     let known = members(source)?;
-    let places: BTreeMap<&str, usize> = known
+    let positions: BTreeMap<&str, usize> = known
         .iter()
         .enumerate()
-        .map(|(place, (name, _))| (&**name, place))
+        .map(|(position, (name, _))| (&**name, position))
         .collect();
     let mut all: Vec<_> = known
         .iter()
@@ -276,16 +276,19 @@ pub fn merged(source: &str, change: &str) -> Result<Option<String>, String> {
         .collect();
     let mut has_changed = false;
     for (name, new) in members(change)? {
-        match places.get(&*name).map(|place| (*place, known[*place].1)) {
+        match positions
+            .get(&*name)
+            .map(|position| (*position, known[*position].1))
+        {
             None => all.push((name, new.into())),
-            Some((place, old)) if old.starts_with('{') && new.starts_with('{') => {
+            Some((position, old)) if old.starts_with('{') && new.starts_with('{') => {
                 match merged(old, new)? {
-                    Some(both) => all[place].1 = both.into(),
+                    Some(both) => all[position].1 = both.into(),
                     None => continue,
                 }
             }
             Some((_, old)) if old == new => continue,
-            Some((place, _)) => all[place].1 = new.into(),
+            Some((position, _)) => all[position].1 = new.into(),
         }
         has_changed = true;
     }
@@ -317,38 +320,38 @@ impl Selection {
             .unwrap_or_else(|| "{}".to_owned())
     }
 
-    /// Applies the selection at `path`. `wanted` is empty below an included path.
-    fn within(&self, json: &str, path: &str, wanted: &[String]) -> Option<String> {
+    /// Applies the selection at `path`. `includes` is empty below an included path.
+    fn within(&self, json: &str, path: &str, includes: &[String]) -> Option<String> {
         let names = |patterns: &[String]| {
             !path.is_empty() && patterns.iter().any(|pattern| fits(pattern, path))
         };
-        let wanted = if names(wanted) { &[] } else { wanted };
-        let kept = match json.trim_start().as_bytes().first() {
+        let includes = if names(includes) { &[] } else { includes };
+        let filtered = match json.trim_start().as_bytes().first() {
             _ if names(&self.excludes) => return None,
-            _ if !wanted.is_empty()
-                && !wanted.iter().any(|pattern| can_fit_below(pattern, path)) =>
+            _ if !includes.is_empty()
+                && !includes.iter().any(|pattern| can_fit_below(pattern, path)) =>
             {
                 return None;
             }
-            _ if wanted.is_empty() && self.excludes.is_empty() => return Some(json.to_owned()),
+            _ if includes.is_empty() && self.excludes.is_empty() => return Some(json.to_owned()),
             Some(b'{') => object(members(json).ok()?.into_iter().filter_map(|(name, json)| {
                 let path = if path.is_empty() {
                     name.to_string()
                 } else {
                     format!("{path}.{name}")
                 };
-                Some((name, self.within(json, &path, wanted)?))
+                Some((name, self.within(json, &path, includes)?))
             })),
             Some(b'[') => format!(
                 "[{}]",
                 items(json)
-                    .filter_map(|item| self.within(item, path, wanted))
+                    .filter_map(|item| self.within(item, path, includes))
                     .collect::<Vec<_>>()
                     .join(",")
             ),
-            _ => return wanted.is_empty().then(|| json.to_owned()),
+            _ => return includes.is_empty().then(|| json.to_owned()),
         };
-        (wanted.is_empty() || kept.len() > 2).then_some(kept)
+        (includes.is_empty() || filtered.len() > 2).then_some(filtered)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::{
     End, Fuzziness, Leaf, MAX_DEPTH, Occur, Operator, Parser, Query, Syntax, Test,
-    error::Fault,
+    error::SyntaxError,
     lexer::{Kind, Token, tokens, unescape},
     parser::Leaves,
     query::only_excludes,
@@ -17,7 +17,7 @@ const LOWER_CASE: &str =
 const ONE_WORD: &str =
     "a field name applies to one word only. For several, write field:(a b) or field:\"a b\"";
 
-type Read = Result<Option<Query>, Fault>;
+type Read = Result<Option<Query>, SyntaxError>;
 
 struct Reader<'a> {
     tokens: Vec<Token<'a>>,
@@ -33,7 +33,7 @@ pub(crate) fn read<'a>(
     text: &'a str,
     parser: Parser,
     leaves: Leaves<'a>,
-) -> Result<(Option<Query>, Vec<&'static str>), Fault> {
+) -> Result<(Option<Query>, Vec<&'static str>), SyntaxError> {
     let mut reader = Reader {
         tokens: tokens(text)?,
         next: 0,
@@ -69,13 +69,13 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn expected(&self, what: &str) -> Fault {
+    fn expected(&self, description: &str) -> SyntaxError {
         let token = self.peek(0);
         let message = match token.kind {
-            Kind::End => format!("expected {what}, found the end of the query"),
-            _ => format!("expected {what}, found `{}`", token.text),
+            Kind::End => format!("expected {description}, found the end of the query"),
+            _ => format!("expected {description}, found `{}`", token.text),
         };
-        Fault::new(token.at, message)
+        SyntaxError::new(token.at, message)
     }
 
     fn group(&mut self, field: Option<&str>) -> Read {
@@ -195,7 +195,7 @@ impl<'a> Reader<'a> {
         &mut self,
         field: Option<&str>,
         clauses: &mut Vec<(Occur, Query)>,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), SyntaxError> {
         let (at, mut words) = (self.peek(0).at, Vec::new());
         while self.is_plain_word(0)
             && let Some(word) = self.take(&[Kind::Word])
@@ -208,9 +208,11 @@ impl<'a> Reader<'a> {
             .query(at, field, &Leaf::Words(words.join(" ")))?
         {
             Some(Query::Bool {
-                clauses: each,
+                clauses: word_clauses,
                 minimum: 0,
-            }) if each.iter().all(|(role, _)| *role == occur) => clauses.extend(each),
+            }) if word_clauses.iter().all(|(role, _)| *role == occur) => {
+                clauses.extend(word_clauses)
+            }
             query => clauses.extend(query.map(|query| (occur, query))),
         }
         Ok(())
@@ -239,7 +241,7 @@ impl<'a> Reader<'a> {
 
     fn parenthesised(&mut self, open: Token<'_>, field: Option<&str>) -> Read {
         if self.depth == MAX_DEPTH {
-            return Err(Fault::too_deep(open.at));
+            return Err(SyntaxError::too_deep(open.at));
         }
         self.depth += 1;
         let query = self.group(field)?;
@@ -250,7 +252,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn range(&mut self, open: Token<'_>) -> Result<Leaf, Fault> {
+    fn range(&mut self, open: Token<'_>) -> Result<Leaf, SyntaxError> {
         let from = self.range_end(open)?;
         match self.peek(0) {
             to if to.text == "TO" => self.next += 1,
@@ -275,7 +277,7 @@ impl<'a> Reader<'a> {
         ))
     }
 
-    fn range_end(&mut self, open: Token<'_>) -> Result<Option<String>, Fault> {
+    fn range_end(&mut self, open: Token<'_>) -> Result<Option<String>, SyntaxError> {
         match self.take(&[Kind::Word, Kind::Quoted]) {
             Some(end) if end.text == "*" => Ok(None),
             Some(end) if end.kind == Kind::Quoted => unescape(end.inner(), end.at + 1).map(Some),
@@ -310,7 +312,7 @@ impl<'a> Reader<'a> {
             _ => false,
         };
         if leads && !self.parser.leading_wildcards {
-            let fault = Fault::new(
+            let fault = SyntaxError::new(
                 token.at,
                 "expected a character before the wildcard: leading wildcards are disabled",
             );
@@ -320,14 +322,13 @@ impl<'a> Reader<'a> {
         if let (Some(Query::Field(_, Test::Phrase(_))), Some(tilde)) = (&query, tilde)
             && number(tilde).is_some_and(|slop| slop <= -1.0)
         {
-            return Err(
-                Fault::new(tilde.at, "expected a slop of 0 or more").replacing(tilde.bytes(), "")
-            );
+            return Err(SyntaxError::new(tilde.at, "expected a slop of 0 or more")
+                .replacing(tilde.bytes(), ""));
         }
         boosted(query, boost)
     }
 
-    fn missing_term(&self) -> Fault {
+    fn missing_term(&self) -> SyntaxError {
         let (fault, found) = (
             self.expected("a word, a phrase, a range or `(`"),
             self.peek(0),
@@ -355,13 +356,13 @@ fn number(token: Token<'_>) -> Option<f32> {
         .filter(|_| text.bytes().any(|byte| byte.is_ascii_digit()))
 }
 
-fn fuzziness(tilde: Token<'_>) -> Result<Fuzziness, Fault> {
+fn fuzziness(tilde: Token<'_>) -> Result<Fuzziness, SyntaxError> {
     match number(tilde).unwrap_or(2.0) {
         share if share > 0.0 && share < 1.0 => Ok(Fuzziness::Similarity(share)),
         edits if edits >= 0.0 && edits == edits as i32 as f32 => {
             Ok(Fuzziness::Edits(edits.min(2.0) as u8))
         }
-        _ => Err(Fault::new(
+        _ => Err(SyntaxError::new(
             tilde.at,
             "expected 0, 1 or 2 edits after `~`, or a similarity below 1",
         )
@@ -373,6 +374,6 @@ fn boosted(query: Option<Query>, boost: Option<Token<'_>>) -> Read {
     let Some(boost) = boost else { return Ok(query) };
     let factor = number(boost).filter(|factor| factor.is_finite());
     let factor =
-        factor.ok_or_else(|| Fault::new(boost.at, "expected a smaller number after `^`"))?;
+        factor.ok_or_else(|| SyntaxError::new(boost.at, "expected a smaller number after `^`"))?;
     Ok(query.map(|query| Query::Boost(Box::new(query), factor)))
 }

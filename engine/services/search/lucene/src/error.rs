@@ -17,40 +17,40 @@ pub struct ParseError {
 
 /// An error at a byte offset in the query.
 #[derive(Clone, Debug)]
-pub(crate) struct Fault {
+pub(crate) struct SyntaxError {
     pub at: usize,
     pub message: String,
     /// Bytes to replace, and their replacement.
     pub correction: Option<(Range<usize>, String)>,
 }
 
-impl Fault {
-    pub fn new(at: usize, message: impl Into<String>) -> Fault {
-        Fault {
+impl SyntaxError {
+    pub fn new(at: usize, message: impl Into<String>) -> SyntaxError {
+        SyntaxError {
             at,
             message: message.into(),
             correction: None,
         }
     }
 
-    pub fn too_deep(at: usize) -> Fault {
-        Fault::new(
+    pub fn too_deep(at: usize) -> SyntaxError {
+        SyntaxError::new(
             at,
             format!("the query exceeds the nesting limit of {MAX_DEPTH} groups"),
         )
     }
 
-    pub fn replacing(mut self, bytes: Range<usize>, text: impl Into<String>) -> Fault {
+    pub fn replacing(mut self, bytes: Range<usize>, text: impl Into<String>) -> SyntaxError {
         self.correction = Some((bytes, text.into()));
         self
     }
 
-    pub fn inserting(self, at: usize, text: &str) -> Fault {
+    pub fn inserting(self, at: usize, text: &str) -> SyntaxError {
         self.replacing(at..at, text)
     }
 
     /// Suggests a backslash before the offending character.
-    pub fn escaping(self) -> Fault {
+    pub fn escaping(self) -> SyntaxError {
         let at = self.at;
         self.inserting(at, "\\")
     }

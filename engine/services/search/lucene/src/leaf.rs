@@ -39,7 +39,9 @@ impl Fuzziness {
         let edits = match self {
             Fuzziness::Edits(edits) => edits,
             Fuzziness::Similarity(share) => ((1.0 - f64::from(share)) * length as f64) as u8,
-            Fuzziness::ByLength(one, two) => u8::from(length >= one) + u8::from(length >= two),
+            Fuzziness::ByLength(one_edit, two) => {
+                u8::from(length >= one_edit) + u8::from(length >= two)
+            }
         };
         Fuzzy {
             text,
@@ -53,7 +55,7 @@ impl Fuzziness {
 /// Turns the text of a query into the terms of a field.
 pub trait Analysis {
     /// Splits a text into terms, in ascending position order.
-    fn places(&self, text: &str) -> Vec<Place>;
+    fn places(&self, text: &str) -> Vec<TermSlot>;
 
     /// Applies only character-level normalization, such as lowercasing. Used for patterns and ranges.
     fn normalize(&self, text: &str) -> String;
@@ -61,14 +63,14 @@ pub trait Analysis {
 
 /// A word of a text with its synonyms.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct TermSlot {
     /// The position. A removed word leaves a gap.
     pub position: u32,
     /// The alternatives at this position; at least one.
     pub wordings: Vec<Wording>,
 }
 
-/// One alternative at a [`Place`]: the word itself or a synonym.
+/// One alternative at a [`TermSlot`]: the word itself or a synonym.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wording {
     /// The terms, each with its offset from the position; at least one.
@@ -77,7 +79,7 @@ pub struct Wording {
     pub slack: u32,
 }
 
-impl Place {
+impl TermSlot {
     /// Returns the sorted terms, if every alternative is a single term.
     fn single_terms(&self) -> Option<Vec<String>> {
         let terms = self
@@ -118,12 +120,12 @@ impl Wording {
     }
 }
 
-fn terms_at(field: &str, mut places: Vec<(u32, Vec<String>)>, slop: u32) -> Query {
-    let test = match &mut places[..] {
+fn terms_at(field: &str, mut slots: Vec<(u32, Vec<String>)>, slop: u32) -> Query {
+    let test = match &mut slots[..] {
         [(_, terms)] if terms.len() == 1 => Test::Term(terms.remove(0)),
         [(_, terms)] => Test::Synonyms(std::mem::take(terms)),
         _ => Test::Phrase(Phrase {
-            places,
+            places: slots,
             slop,
             ends_open: false,
         }),
@@ -132,30 +134,30 @@ fn terms_at(field: &str, mut places: Vec<(u32, Vec<String>)>, slop: u32) -> Quer
 }
 
 /// Builds one phrase for each path through multi-word synonyms.
-fn phrases(field: &str, places: &[Place], slop: u32) -> Result<Option<Query>, String> {
+fn phrases(field: &str, slots: &[TermSlot], slop: u32) -> Result<Option<Query>, String> {
     let mut ways = vec![(Vec::new(), 0)];
-    for place in places {
-        if let Some(terms) = place.single_terms() {
-            for (way, slack) in &mut ways {
-                way.push((place.position.saturating_sub(*slack), terms.clone()));
+    for slot in slots {
+        if let Some(terms) = slot.single_terms() {
+            for (path, slack) in &mut ways {
+                path.push((slot.position.saturating_sub(*slack), terms.clone()));
             }
             continue;
         }
-        Query::check_clauses(ways.len() * place.wordings.len() * places.len())?;
-        for (way, slack) in std::mem::take(&mut ways) {
-            for wording in &place.wordings {
-                let longer = way
+        Query::check_clauses(ways.len() * slot.wordings.len() * slots.len())?;
+        for (path, slack) in std::mem::take(&mut ways) {
+            for wording in &slot.wordings {
+                let longer = path
                     .iter()
                     .cloned()
-                    .chain(wording.at(place.position.saturating_sub(slack)));
+                    .chain(wording.at(slot.position.saturating_sub(slack)));
                 ways.push((longer.collect(), slack + wording.slack));
             }
         }
     }
-    let ways = ways.into_iter().filter(|(way, _)| !way.is_empty());
+    let ways = ways.into_iter().filter(|(path, _)| !path.is_empty());
     Ok(Query::joined(
         Occur::Should,
-        ways.map(|(way, _)| terms_at(field, way, slop)).collect(),
+        ways.map(|(path, _)| terms_at(field, path, slop)).collect(),
     ))
 }
 
@@ -179,7 +181,7 @@ impl Leaf {
                 let words = analysis
                     .places(text)
                     .iter()
-                    .map(|place| place.query(field))
+                    .map(|slot| slot.query(field))
                     .collect();
                 return Ok(Query::joined(operator.occur(), words));
             }

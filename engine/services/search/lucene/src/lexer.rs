@@ -1,6 +1,6 @@
 //! The lexer for the classic syntax. If several token kinds match, the longest match wins.
 
-use crate::error::Fault;
+use crate::error::SyntaxError;
 use std::ops::Range;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,7 +53,7 @@ fn is_space(letter: char) -> bool {
 }
 
 /// Returns all tokens. The last one is [`Kind::End`].
-pub(crate) fn tokens(text: &str) -> Result<Vec<Token<'_>>, Fault> {
+pub(crate) fn tokens(text: &str) -> Result<Vec<Token<'_>>, SyntaxError> {
     let (mut tokens, mut at, mut is_in_range) = (Vec::new(), 0, false);
     while let Some(first) = text[at..].chars().next() {
         let rest = &text[at..];
@@ -94,8 +94,8 @@ fn in_range(rest: &str) -> (Kind, usize) {
     }
 }
 
-fn outside_range(rest: &str, at: usize) -> Result<(Kind, usize), Fault> {
-    let fault = |message: &str| Fault::new(at, message);
+fn outside_range(rest: &str, at: usize) -> Result<(Kind, usize), SyntaxError> {
+    let fault = |message: &str| SyntaxError::new(at, message);
     Ok(match rest.as_bytes()[0] {
         b'+' | b'-' | b'!' if rest[1..].starts_with(is_space) => (Kind::Sign, 1),
         b'+' => (Kind::Plus, 1),
@@ -180,19 +180,19 @@ fn word_length(text: &str) -> usize {
 
 fn number_length(text: &str) -> usize {
     let digits = |text: &str| text.bytes().take_while(u8::is_ascii_digit).count();
-    let whole = digits(text);
-    match text[whole..].strip_prefix('.').map(digits) {
-        Some(fraction) if whole > 0 && fraction > 0 => whole + 1 + fraction,
-        _ => whole,
+    let integer_digits = digits(text);
+    match text[integer_digits..].strip_prefix('.').map(digits) {
+        Some(fraction) if integer_digits > 0 && fraction > 0 => integer_digits + 1 + fraction,
+        _ => integer_digits,
     }
 }
 
 /// Finds the first matching character that is not escaped by a backslash. A trailing backslash escapes nothing.
-pub(crate) fn unescaped(text: &str, mut is_sought: impl FnMut(char) -> bool) -> Option<usize> {
+pub(crate) fn unescaped(text: &str, mut predicate: impl FnMut(char) -> bool) -> Option<usize> {
     let mut letters = text.char_indices();
     while let Some((at, letter)) = letters.next() {
         let escapes = letter == '\\' && letters.next().is_some();
-        if !escapes && is_sought(letter) {
+        if !escapes && predicate(letter) {
             return Some(at);
         }
     }
@@ -212,7 +212,7 @@ fn enclosed(text: &str, mark: char) -> Option<usize> {
 }
 
 /// Removes backslashes, and decodes `\u0041` as a character. `at` is the offset of the text in the query.
-pub(crate) fn unescape(text: &str, at: usize) -> Result<String, Fault> {
+pub(crate) fn unescape(text: &str, at: usize) -> Result<String, SyntaxError> {
     let (mut plain, mut rest) = (String::with_capacity(text.len()), text);
     while let Some(slash) = rest.find('\\') {
         plain.push_str(&rest[..slash]);
@@ -227,7 +227,7 @@ pub(crate) fn unescape(text: &str, at: usize) -> Result<String, Fault> {
             plain.push_str(&String::from_utf16_lossy(&units));
             continue;
         }
-        let fault = |message| Fault::new(at + text.len() - rest.len(), message).escaping();
+        let fault = |message| SyntaxError::new(at + text.len() - rest.len(), message).escaping();
         match rest[1..].chars().next() {
             None => return Err(fault("expected a character after the backslash")),
             Some('u') => return Err(fault("expected four hexadecimal digits after `\\u`")),

@@ -8,6 +8,7 @@
 //! Exceeding a limit returns an error that names the limit; nothing is silently truncated.
 
 mod classic;
+mod compat;
 mod error;
 mod leaf;
 mod lexer;
@@ -17,8 +18,9 @@ mod print;
 mod query;
 mod simple;
 
+pub use compat::*;
 pub use error::ParseError;
-pub use leaf::{Analysis, Fuzziness, Leaf, Place, Wording};
+pub use leaf::{Analysis, Fuzziness, Leaf, TermSlot, Wording};
 pub use parser::{Operator, Parsed, Parser, Resolve, Syntax, escape};
 pub use pattern::{Case, MAX_STATES, Pattern, PatternState};
 pub use query::{

@@ -1,6 +1,6 @@
 //! The entry point for all syntaxes.
 
-use crate::{Leaf, MAX_QUERY_BYTES, Occur, ParseError, Query, classic, error::Fault, simple};
+use crate::{Leaf, MAX_QUERY_BYTES, Occur, ParseError, Query, classic, error::SyntaxError, simple};
 
 /// The maximum number of corrections in one suggestion.
 const MAX_CORRECTIONS: usize = 16;
@@ -72,8 +72,8 @@ impl Leaves<'_> {
         at: usize,
         field: Option<&str>,
         leaf: &Leaf,
-    ) -> Result<Option<Query>, Fault> {
-        let fault = |message| Fault::new(at, message);
+    ) -> Result<Option<Query>, SyntaxError> {
+        let fault = |message| SyntaxError::new(at, message);
         let query = (self.resolve)(field, leaf).map_err(fault)?;
         self.clauses += query.as_ref().map_or(0, Query::clauses);
         Query::check_clauses(self.clauses).map_err(fault)?;
@@ -94,9 +94,9 @@ impl Parser {
         })
     }
 
-    fn read(self, text: &str, resolve: Resolve<'_>) -> Result<Parsed, Fault> {
+    fn read(self, text: &str, resolve: Resolve<'_>) -> Result<Parsed, SyntaxError> {
         if text.len() > MAX_QUERY_BYTES {
-            return Err(Fault::new(
+            return Err(SyntaxError::new(
                 0,
                 format!("the query exceeds the limit of {MAX_QUERY_BYTES} bytes"),
             ));
@@ -114,7 +114,7 @@ impl Parser {
     }
 
     /// Applies corrections one at a time until the text parses.
-    fn corrected(self, text: &str, mut fault: Fault, resolve: Resolve<'_>) -> Option<String> {
+    fn corrected(self, text: &str, mut fault: SyntaxError, resolve: Resolve<'_>) -> Option<String> {
         let mut text = text.to_owned();
         for _ in 0..MAX_CORRECTIONS {
             let (bytes, replacement) = fault.correction?;

@@ -191,16 +191,18 @@ impl Query {
     }
 
     /// Calls `visit` for every test that is not excluded.
-    pub fn wanted<'a>(&'a self, visit: &mut dyn FnMut(&'a str, &'a Test)) {
+    pub fn for_each_positive_test<'a>(&'a self, visit: &mut dyn FnMut(&'a str, &'a Test)) {
         match self {
             Query::All | Query::Nothing => {}
             Query::Field(field, test) => visit(field, test),
             Query::Bool { clauses, .. } => {
-                let wanted = clauses.iter().filter(|(occur, _)| *occur != Occur::MustNot);
-                wanted.for_each(|(_, query)| query.wanted(visit));
+                let positive = clauses.iter().filter(|(occur, _)| *occur != Occur::MustNot);
+                positive.for_each(|(_, query)| query.for_each_positive_test(visit));
             }
-            Query::Best(queries, _) => queries.iter().for_each(|query| query.wanted(visit)),
-            Query::Boost(query, _) | Query::Constant(query) => query.wanted(visit),
+            Query::Best(queries, _) => queries
+                .iter()
+                .for_each(|query| query.for_each_positive_test(visit)),
+            Query::Boost(query, _) | Query::Constant(query) => query.for_each_positive_test(visit),
         }
     }
 

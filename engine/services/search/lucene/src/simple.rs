@@ -1,7 +1,7 @@
 //! Lucene's simple syntax: `+` and `|` join from left to right, `-` negates, and invalid input is skipped.
 
 use crate::{
-    Fuzziness, Leaf, MAX_DEPTH, Occur, Operator, Query, error::Fault, lexer::unescaped,
+    Fuzziness, Leaf, MAX_DEPTH, Occur, Operator, Query, error::SyntaxError, lexer::unescaped,
     parser::Leaves,
 };
 use std::ops::Range;
@@ -29,7 +29,7 @@ pub(crate) fn read<'a>(
     text: &'a str,
     operator: Operator,
     leaves: Leaves<'a>,
-) -> Result<Option<Query>, Fault> {
+) -> Result<Option<Query>, SyntaxError> {
     if text.trim_matches(|letter| letter <= ' ') == "*" {
         return Ok(Some(Query::All));
     }
@@ -44,7 +44,7 @@ pub(crate) fn read<'a>(
 }
 
 impl Reader<'_> {
-    fn group(&mut self, bytes: Range<usize>, depth: usize) -> Result<Group, Fault> {
+    fn group(&mut self, bytes: Range<usize>, depth: usize) -> Result<Group, SyntaxError> {
         let (mut group, mut at, mut negates) = (Group::default(), bytes.start, false);
         while let Some(first) = self.text[at..bytes.end].chars().next() {
             let rest = &self.text[at..bytes.end];
@@ -55,7 +55,7 @@ impl Reader<'_> {
                 {
                     (group.written, length) = (None, 2);
                 }
-                '(' if depth == MAX_DEPTH => return Err(Fault::too_deep(at)),
+                '(' if depth == MAX_DEPTH => return Err(SyntaxError::too_deep(at)),
                 '(' => {
                     if let Some(close) = self.group_ends[at + 1].filter(|end| *end < bytes.end) {
                         let inner = self.group(at + 1..close, depth + 1)?;
@@ -71,8 +71,8 @@ impl Reader<'_> {
                     });
                 }
                 _ => {
-                    if let Some((leaf, taken)) = leaf(rest) {
-                        (query, length) = (self.leaves.query(at, None, &leaf)?, taken);
+                    if let Some((leaf, consumed)) = leaf(rest) {
+                        (query, length) = (self.leaves.query(at, None, &leaf)?, consumed);
                     }
                 }
             }
@@ -80,7 +80,7 @@ impl Reader<'_> {
                 group.add(if negates { query.negated() } else { query }, self.operator);
             }
             if group.depth > MAX_DEPTH {
-                return Err(Fault::too_deep(at));
+                return Err(SyntaxError::too_deep(at));
             }
             negates = first == '-' && !negates;
             at += length;

@@ -1,22 +1,22 @@
 //! The things that Lucene does not have: the strict syntax, notes, corrections and bounds. The search service compares the rest with Lucene.
 
 use holdfast_lucene::{
-    Analysis, Case, Operator, ParseError, Parsed, Parser, Pattern, Place, Syntax, Wording,
+    Analysis, Case, Operator, ParseError, Parsed, Parser, Pattern, Syntax, TermSlot, Wording,
 };
 use proptest::test_runner::{Config, RngSeed};
 
 struct Words;
 
 impl Analysis for Words {
-    fn places(&self, text: &str) -> Vec<Place> {
-        let place = |(position, word): (u32, &str)| Place {
+    fn places(&self, text: &str) -> Vec<TermSlot> {
+        let slot = |(position, word): (u32, &str)| TermSlot {
             position,
             wordings: vec![Wording {
                 terms: vec![(0, word.to_owned())],
                 slack: 0,
             }],
         };
-        (0..).zip(text.split_whitespace()).map(place).collect()
+        (0..).zip(text.split_whitespace()).map(slot).collect()
     }
 
     fn normalize(&self, text: &str) -> String {
@@ -141,7 +141,7 @@ proptest::proptest! {
     #![proptest_config(Config { cases: 20_000, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() })]
 
     #[test]
-    fn any_text_is_read_or_refused_at_a_place(text in r#"([-+|!(){}\[\]^"~*?:\\/ aué1<>]| AND | TO ){0,14}"#) {
+    fn any_text_is_read_or_rejected_at_a_position(text in r#"([-+|!(){}\[\]^"~*?:\\/ aué1<>]| AND | TO ){0,14}"#) {
         assert!(parse(Syntax::Simple, &text).is_ok());
         for syntax in [Syntax::Classic, Syntax::Strict] {
             assert!(parse(syntax, &text).err().is_none_or(|error| error.position <= text.chars().count() + 1));

@@ -96,12 +96,12 @@ operations! {
         )
         .with_body::<Self>("The writes.")
         .taking(&[])
-        .refusing(OF_CHANGES);
+        .with_errors(OF_CHANGES);
 
     /// Reads a document.
     Get: GetRequest => DocumentReply, at "/v1/search/indexes/{index}/documents/{+id}", by get,
         Operation::read::<Self>("searchGet", READS, "Show a document", "The document.")
-            .refusing(OF_READS)
+            .with_errors(OF_READS)
             .verb("get", &[]),
         show: |reply| format!("{}\n", reply.document);
 
@@ -115,11 +115,11 @@ operations! {
             Reply::nothing("The document was deleted."),
         )
         .taking(&[])
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .verb("delete", &[]);
 }
 
-async fn writes(asked: RequestContext<'_>, request: WritesRequest) -> HandlerResult<WritesReply> {
+async fn writes(context: RequestContext<'_>, request: WritesRequest) -> HandlerResult<WritesReply> {
     let puts = request
         .put
         .into_iter()
@@ -134,7 +134,7 @@ async fn writes(asked: RequestContext<'_>, request: WritesRequest) -> HandlerRes
         })
         .collect();
     let mut reply = WritesReply::default();
-    for (place, result) in reach(&asked)?.write(writes).await.into_iter().enumerate() {
+    for (position, result) in reach(&context)?.write(writes).await.into_iter().enumerate() {
         match result {
             Ok(written) => {
                 reply.version = Some(written.version);
@@ -143,14 +143,14 @@ async fn writes(asked: RequestContext<'_>, request: WritesRequest) -> HandlerRes
                 reply.deleted += u64::from(written.effect == Effect::Deleted);
             }
             Err(SearchError::Index(error)) => reply.refused.push(Refused {
-                place,
+                place: position,
                 reason: error.message,
             }),
             Err(SearchError::Node(problem)) if reply.version.is_none() => return Err(problem),
             Err(SearchError::Node(problem)) => {
                 return Err(Problem::new(
                     ProblemKind::OutcomeUnknown,
-                    format!("the outcome is known only for the first {place} writes: {problem}"),
+                    format!("the outcome is known only for the first {position} writes: {problem}"),
                 ));
             }
         }
@@ -183,8 +183,8 @@ pub struct DocumentReply {
     pub document: Box<RawValue>,
 }
 
-async fn get(asked: RequestContext<'_>, request: GetRequest) -> HandlerResult<DocumentReply> {
-    let (reach, id) = (reach(&asked)?, request.id.clone());
+async fn get(context: RequestContext<'_>, request: GetRequest) -> HandlerResult<DocumentReply> {
+    let (reach, id) = (reach(&context)?, request.id.clone());
     let view = reach.view(&request.index, request.version).await?;
     let found = reach
         .render(move |budget| {
@@ -212,14 +212,14 @@ pub struct DocumentRequest {
     pub id: String,
 }
 
-async fn delete(asked: RequestContext<'_>, request: DocumentRequest) -> HandlerResult<()> {
+async fn delete(context: RequestContext<'_>, request: DocumentRequest) -> HandlerResult<()> {
     let write = Write {
         index: request.index,
         id: Some(request.id),
         action: Action::Delete,
         if_version: None,
     };
-    match reach(&asked)?.write(vec![write]).await.remove(0)? {
+    match reach(&context)?.write(vec![write]).await.remove(0)? {
         written if written.effect == Effect::NotFound => Err(missing(&written.index, &written.id)),
         _ => Ok(().into()),
     }

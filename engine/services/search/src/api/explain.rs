@@ -46,7 +46,7 @@ operations! {
     /// Explains scores.
     Explain: FindRequest => ExplainReply, at "/v1/search/indexes/{index}/explanation", by explain,
         Operation::read::<Self>("searchExplain", READS, "Explain the scores of a search's hits", "The explanations.")
-            .refusing(OF_READS)
+            .with_errors(OF_READS)
             .verb("explain", &[("q", "")]),
         show: show_explanations;
 }

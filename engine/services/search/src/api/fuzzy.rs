@@ -34,7 +34,7 @@ pub(super) fn expand(
     }
 
     let mut names = BTreeSet::new();
-    query.wanted(&mut |name, _| {
+    query.for_each_positive_test(&mut |name, _| {
         names.insert(name);
     });
     let fields: Vec<&Field> = names

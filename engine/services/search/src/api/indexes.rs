@@ -87,14 +87,14 @@ operations! {
     /// Describes an index.
     Show: IndexRequest => IndexReply, at "/v1/search/indexes/{index}", by handle_show,
         Operation::read::<Self>("searchShow", READS, "Show an index and its fields", "The index.")
-            .refusing(OF_READS)
+            .with_errors(OF_READS)
             .verb("show", &[]),
         show: show_show;
 
     /// Lists the indexes.
     List: ListRequest => ListReply, at "/v1/search/indexes", by list,
         Operation::read::<Self>("searchList", READS, "List indexes", "The indexes.")
-            .refusing(OF_READS)
+            .with_errors(OF_READS)
             .verb("list", &[]),
         header: "INDEX\tDOCUMENTS\tSIZE\tVERSION",
         show: show_list;
@@ -110,7 +110,7 @@ operations! {
         )
         .with_body::<Self>("The language and definition of the index.")
         .taking(&[])
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .verb("create", &[]),
         show: |reply| format!("created {}\n", reply.index);
 
@@ -124,15 +124,15 @@ operations! {
             Reply::nothing("The index was deleted."),
         )
         .taking(&[])
-        .refusing(OF_CHANGES)
+        .with_errors(OF_CHANGES)
         .verb("drop", &[]);
 }
 
 async fn handle_show(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: IndexRequest,
 ) -> HandlerResult<IndexReply> {
-    Ok(IndexReply::named(reach(&asked)?, &request.index)
+    Ok(IndexReply::named(reach(&context)?, &request.index)
         .await?
         .into())
 }
@@ -168,8 +168,8 @@ pub struct ListReply {
     pub indexes: Vec<IndexReply>,
 }
 
-async fn list(asked: RequestContext<'_>, _: ListRequest) -> HandlerResult<ListReply> {
-    let all = reach(&asked)?.describe("*", Absent::Skipped).await?;
+async fn list(context: RequestContext<'_>, _: ListRequest) -> HandlerResult<ListReply> {
+    let all = reach(&context)?.describe("*", Absent::Skipped).await?;
     Ok(ListReply {
         indexes: all.iter().map(IndexReply::of).collect(),
     }
@@ -177,10 +177,10 @@ async fn list(asked: RequestContext<'_>, _: ListRequest) -> HandlerResult<ListRe
 }
 
 fn show_list(reply: &ListReply) -> String {
-    let line = |one: &IndexReply| {
+    let line = |index: &IndexReply| {
         format!(
             "{}\t{} documents\t{} bytes\tversion {}\n",
-            one.index, one.documents, one.bytes, one.version
+            index.index, index.documents, index.bytes, index.version
         )
     };
     reply.indexes.iter().map(line).collect()
@@ -200,20 +200,20 @@ pub struct CreateRequest {
     pub definition: Option<String>,
 }
 
-async fn create(asked: RequestContext<'_>, request: CreateRequest) -> HandlerResult<IndexReply> {
+async fn create(context: RequestContext<'_>, request: CreateRequest) -> HandlerResult<IndexReply> {
     let mut definition: Value = decode(request.definition.as_deref().unwrap_or("{}").as_bytes())?;
     if let (Some(language), settings @ (Value::Null | Value::Object(_))) =
         (request.language, &mut definition["settings"])
     {
         settings["analysis.analyzer.default.type"] = language.to_lowercase().into();
     }
-    let reach = reach(&asked)?;
+    let reach = reach(&context)?;
     reach.create(&request.index, definition).await?;
     Ok(IndexReply::named(reach, &request.index).await?.into())
 }
 
-async fn handle_drop(asked: RequestContext<'_>, request: IndexRequest) -> HandlerResult<()> {
-    reach(&asked)?
+async fn handle_drop(context: RequestContext<'_>, request: IndexRequest) -> HandlerResult<()> {
+    reach(&context)?
         .propose(Command::Drop(vec![request.index]))
         .await?;
     Ok(().into())

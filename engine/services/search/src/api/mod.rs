@@ -55,15 +55,15 @@ const OF_CHANGES: &[&[P]] = &[
     READ,
 ];
 
-fn reach<'a>(asked: &'a RequestContext<'_>) -> Result<Reach<'a>, Problem> {
+fn reach<'a>(context: &'a RequestContext<'_>) -> Result<Reach<'a>, Problem> {
     let reach = Reach::new(
-        asked.backend,
-        asked.parts,
-        Some(&asked.identity),
-        asked.scope(),
+        context.backend,
+        context.parts,
+        Some(&context.identity),
+        context.scope(),
     )?;
     Ok(Reach {
-        memory: Some(asked.memory()),
+        memory: Some(context.memory()),
         ..reach
     })
 }

@@ -164,7 +164,7 @@ operations! {
     /// Searches an index.
     Find: FindRequest => FindReply, at "/v1/search/indexes/{index}/query", by find,
         Operation::read::<Self>("searchQuery", READS, "Search an index", "A page of hits.")
-            .refusing(OF_READS)
+            .with_errors(OF_READS)
             .verb("query", &[("q", "")]),
         show: show_find;
 }
@@ -251,7 +251,7 @@ pub(super) async fn search(
     let found = reach.render(
         move |budget| match request.parse(&view.definition, after.now) {
             Ok(parsed) => request
-                .answer(
+                .execute(
                     &view,
                     parsed,
                     after.clone(),
@@ -263,12 +263,12 @@ pub(super) async fn search(
             Err(error) => Ok(Err(error)),
         },
     );
-    let refused = |error: ParseError| {
+    let to_error = |error: ParseError| {
         Problem::bad_request(error.to_string())
             .with("position", error.position)
             .with("suggestion", error.suggestion)
     };
-    let (mut reply, explanations) = found.await?.map_err(refused)?;
+    let (mut reply, explanations) = found.await?.map_err(to_error)?;
     reply.notes.extend(note);
     Ok((reply, explanations))
 }
@@ -333,7 +333,7 @@ fn plain(html: &str) -> String {
 }
 
 /// Returns the field that holds the untokenized values of a field: for a text field, its keyword subfield.
-fn whole<'a>(definition: &'a Definition, name: &str) -> Result<&'a Field, String> {
+fn keyword_field<'a>(definition: &'a Definition, name: &str) -> Result<&'a Field, String> {
     let field = definition.known(name)?;
     let keyword = definition
         .fields()
@@ -351,9 +351,9 @@ fn sort(definition: &Definition, level: &str) -> Result<Sort, String> {
         "_score" => By::Score,
         "_doc" => By::Written,
         _ if descending.is_some() => {
-            By::Greatest(whole(definition, name)?.name.clone(), Missing::Last)
+            By::Greatest(keyword_field(definition, name)?.name.clone(), Missing::Last)
         }
-        _ => By::Least(whole(definition, name)?.name.clone(), Missing::Last),
+        _ => By::Least(keyword_field(definition, name)?.name.clone(), Missing::Last),
     };
     Ok(Sort {
         by,
@@ -379,11 +379,11 @@ impl FindRequest {
         now: i64,
         text: &str,
     ) -> Result<Parsed, ParseError> {
-        let mut asking = Asking::new(definition, now);
+        let mut resolver = Asking::new(definition, now);
         if self.fields.is_some() {
-            asking.fields = listed(self.fields.as_deref()).map(str::to_owned).collect();
+            resolver.fields = listed(self.fields.as_deref()).map(str::to_owned).collect();
         }
-        asking.context.operator = match self.operator {
+        resolver.context.operator = match self.operator {
             QueryOperator::Or => Operator::Or,
             QueryOperator::And => Operator::And,
         };
@@ -393,10 +393,10 @@ impl FindRequest {
             QuerySyntax::Strict => Syntax::Strict,
         };
         // Phones and word processors produce curly quotes.
-        asking.parse(syntax, &text.replace(['“', '”', '„'], "\""))
+        resolver.parse(syntax, &text.replace(['“', '”', '„'], "\""))
     }
 
-    fn answer(
+    fn execute(
         &self,
         view: &Arc<View>,
         parsed: Parsed,
@@ -496,7 +496,7 @@ impl FindRequest {
             Vec::new()
         };
         let facet = |name: &str| {
-            let field = whole(&search.0[0].definition, name)?;
+            let field = keyword_field(&search.0[0].definition, name)?;
             let mut groups: Vec<_> = search
                 .counts(&field.name, &matches)?
                 .into_iter()

@@ -44,19 +44,19 @@ operations! {
             "Autocomplete the last word of the input",
             "The completions.",
         )
-        .refusing(OF_READS)
+        .with_errors(OF_READS)
         .verb("complete", &[("q", "")]),
         show: show_complete;
 }
 
 async fn complete(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: CompleteRequest,
 ) -> HandlerResult<CompleteReply> {
-    let reach = reach(&asked)?;
+    let reach = reach(&context)?;
     let view = reach.view(&request.index, None).await?;
     Ok(CompleteReply {
-        completions: reach.search(move || request.answer(&view)).await?,
+        completions: reach.search(move || request.execute(&view)).await?,
     }
     .into())
 }
@@ -65,12 +65,12 @@ fn show_complete(reply: &CompleteReply) -> String {
     reply
         .completions
         .iter()
-        .map(|one| format!("{}\n", one.value))
+        .map(|facet| format!("{}\n", facet.value))
         .collect()
 }
 
 impl CompleteRequest {
-    fn answer(&self, view: &View) -> Result<Vec<Facet>, Error> {
+    fn execute(&self, view: &View) -> Result<Vec<Facet>, Error> {
         let mut fields = listed(self.fields.as_deref())
             .map(|name| view.definition.known(name))
             .collect::<Result<Vec<_>, _>>()?;
@@ -115,7 +115,7 @@ impl CompleteRequest {
 /// corrections.
 pub(super) fn corrected(view: &View, query: &Query, text: &str) -> Result<Option<String>, Error> {
     let (mut names, mut terms) = (BTreeSet::new(), BTreeSet::new());
-    query.wanted(&mut |name, test| {
+    query.for_each_positive_test(&mut |name, test| {
         match test {
             Test::Term(term) => terms.extend([term.as_str()]),
             Test::Phrase(phrase) => terms.extend(
@@ -160,7 +160,7 @@ pub(super) fn notes(query: &Query, total: u64) -> BTreeSet<&'static str> {
     let (mut notes, is_number) = (BTreeSet::new(), |text: &str| {
         text.starts_with(|first: char| first.is_ascii_digit())
     });
-    query.wanted(&mut |_, test| notes.extend(match test {
+    query.for_each_positive_test(&mut |_, test| notes.extend(match test {
 Test::Range(lower, upper) if lower.text.iter().chain(&upper.text).any(|end| is_number(end)) => {
 Some("this range is on a text field, which is compared lexicographically: 9 sorts after 10")
 }
@@ -178,15 +178,15 @@ _ => None,
 pub(super) fn preferring_cjk_words(query: &Query, text: &str) -> Query {
     let mut last_by_field = std::collections::BTreeMap::new();
     let mut pairs = Vec::new();
-    query.wanted(&mut |field, test| {
+    query.for_each_positive_test(&mut |field, test| {
         if let Test::Term(term) = test
             && term.parse().is_ok_and(holdfast_fulltext::is_cjk)
             && let Some(last) = last_by_field.insert(field, term)
             && text.contains(&format!("{last}{term}"))
         {
-            let places = vec![(0, vec![last.clone()]), (1, vec![term.clone()])];
+            let slots = vec![(0, vec![last.clone()]), (1, vec![term.clone()])];
             let phrase = Test::Phrase(Phrase {
-                places,
+                places: slots,
                 slop: 0,
                 ends_open: false,
             });

@@ -1,7 +1,7 @@
 //! Lists and changes aliases, and rolls them over to new indexes.
 
 use super::{
-    Answer, Reply, Request, data_streams::generation, indexes::acknowledged,
+    HandlerResult, Reply, Request, data_streams::generation, indexes::acknowledged,
     query::check_alias_filters,
 };
 use crate::handle::SearchError;
@@ -43,7 +43,7 @@ pub(crate) fn aliases(index: &IndexInfo, patterns: &str) -> Value {
         .collect()
 }
 
-pub(super) async fn list(request: &Request<'_>, names: Option<&str>) -> Answer {
+pub(super) async fn list(request: &Request<'_>, names: Option<&str>) -> HandlerResult {
     let indexes = request.indexes_in("all").await?;
     let found = indexes.iter().map(|index| {
         (
@@ -64,10 +64,10 @@ pub(super) async fn list(request: &Request<'_>, names: Option<&str>) -> Answer {
         .iter()
         .position(|pattern| pattern.contains('*') || *pattern == "_all")
         .unwrap_or(patterns.len());
-    let exact = patterns.iter().enumerate().filter(|(place, name)| {
+    let exact = patterns.iter().enumerate().filter(|(position, name)| {
         !name.contains('*')
             && **name != "_all"
-            && (*place < first_wildcard || !name.starts_with('-'))
+            && (*position < first_wildcard || !name.starts_with('-'))
     });
     let missing: BTreeSet<&str> = exact
         .map(|(_, name)| *name)
@@ -199,7 +199,7 @@ impl Action {
     }
 }
 
-async fn apply(request: &Request<'_>, body: &Value) -> Answer {
+async fn apply(request: &Request<'_>, body: &Value) -> HandlerResult {
     let actions = read_actions(body)?;
     for action in &actions {
         action.validate(request).await?;
@@ -218,11 +218,11 @@ async fn apply(request: &Request<'_>, body: &Value) -> Answer {
     acknowledged()
 }
 
-pub(super) async fn change_many(request: &Request<'_>) -> Answer {
+pub(super) async fn change_many(request: &Request<'_>) -> HandlerResult {
     apply(request, &request.json()?).await
 }
 
-pub(super) async fn change(request: &Request<'_>, verb: &str, names: &str) -> Answer {
+pub(super) async fn change(request: &Request<'_>, verb: &str, names: &str) -> HandlerResult {
     let mut options = request.json()?;
     for (key, in_path) in [("index", request.names()), ("alias", names)] {
         if !options[key].is_null() && options[key] != in_path {
@@ -305,7 +305,7 @@ fn move_alias(alias: &str, old: &IndexInfo, new: &str) -> Vec<AliasAction> {
 }
 
 /// Creates the next index for an alias or a data stream, and makes it the write index.
-pub(super) async fn rollover(request: &Request<'_>, name: Option<&str>) -> Answer {
+pub(super) async fn rollover(request: &Request<'_>, name: Option<&str>) -> HandlerResult {
     let (reach, alias, is_dry_run) = (request.reach, request.names(), request.flag("dry_run"));
     let mut definition = request.json()?;
     let conditions = definition

@@ -1,7 +1,7 @@
 //! The bulk API. A rejected document is reported with its line number, and the others are still applied.
 
 use super::{
-    Answer, Request,
+    HandlerResult, Request,
     documents::describe,
     reply::Object,
     writes::{self, Change},
@@ -122,18 +122,18 @@ fn read(
     }
 }
 
-fn answer(items: Vec<Item>, results: Vec<Result<Written, SearchError>>) -> Object {
-    let (mut results, mut answers, mut has_errors) = (results.into_iter(), Vec::new(), false);
+fn build_response(items: Vec<Item>, results: Vec<Result<Written, SearchError>>) -> Object {
+    let (mut results, mut responses, mut has_errors) = (results.into_iter(), Vec::new(), false);
     for item in items {
         let result = item.fault.map_or_else(
             || results.next().expect("each write has a result"),
             |fault| Err(fault.into()),
         );
         has_errors |= result.is_err();
-        let answer = match result.map(|written| describe(&written)) {
-            Ok((status, answer)) => answer.with("status", status),
+        let response = match result.map(|written| describe(&written)) {
+            Ok((status, response)) => response.with("status", status),
             Err(SearchError::Index(error)) if !error.is_blocked() && !error.is_closed() => {
-                Object::naming(&item.index, item.id).refusing(
+                Object::naming(&item.index, item.id).with_error(
                     &Error {
                         message: format!("line {}: {error}", item.line),
                         ..error
@@ -141,16 +141,16 @@ fn answer(items: Vec<Item>, results: Vec<Result<Written, SearchError>>) -> Objec
                     .into(),
                 )
             }
-            Err(rejection) => Object::naming(&item.index, item.id).refusing(&rejection),
+            Err(rejection) => Object::naming(&item.index, item.id).with_error(&rejection),
         };
-        answers.push(Object::default().raw(item.verb, answer.json()));
+        responses.push(Object::default().raw(item.verb, response.json()));
     }
     Object::default()
         .with("errors", has_errors)
-        .list("items", &answers)
+        .list("items", &responses)
 }
 
-pub(super) async fn bulk(request: &Request<'_>) -> Answer {
+pub(super) async fn bulk(request: &Request<'_>) -> HandlerResult {
     // Parsing a large body inline would stall the cluster's own tasks.
     let (host, body, index) = (
         &request.reach.backend.host,
@@ -168,8 +168,8 @@ pub(super) async fn bulk(request: &Request<'_>) -> Answer {
         return Err(rejection.clone());
     }
     Ok(host
-        .blocking(move |_| answer(items, results))
+        .blocking(move |_| build_response(items, results))
         .await
-        .with("took", request.took())
+        .with("took", request.elapsed_ms())
         .into())
 }

@@ -1,7 +1,7 @@
 //! Deletes, reindexes or copies the documents that match a query at the start of the request.
 
 use super::{
-    Answer, Reply, Request,
+    HandlerResult, Reply, Request,
     fields::SourceFilter,
     lookups, query,
     reply::Object,
@@ -72,7 +72,7 @@ impl Job {
         body.finish().map(|()| job)
     }
 
-    async fn start(mut self, request: &Request<'_>) -> Answer {
+    async fn start(mut self, request: &Request<'_>) -> HandlerResult {
         let (reach, now) = (request.reach, request.reach.now());
         lookups::resolve(reach, &mut self.query).await?;
         let views = reach.views(&self.names, request.absent()).await?;
@@ -183,10 +183,10 @@ impl Work {
             tally.noops += writes.iter().filter(|write| write.is_none()).count();
 
             let writes: Vec<ConditionalWrite> = writes.into_iter().flatten().collect();
-            let named = writes.iter().map(|one| {
+            let named = writes.iter().map(|conditional| {
                 Object::default()
-                    .with("index", &one.write.index)
-                    .with("id", &one.write.id)
+                    .with("index", &conditional.write.index)
+                    .with("id", &conditional.write.id)
             });
             let named: Vec<Object> = named.collect();
             for (result, named) in reach.write_with(writes).await.into_iter().zip(named) {
@@ -194,7 +194,7 @@ impl Work {
             }
             tally.batches += 1;
         }
-        tally.took = (reach.now() - self.now).max(0);
+        tally.elapsed_ms = (reach.now() - self.now).max(0);
         Ok(tally)
     }
 }
@@ -211,7 +211,7 @@ pub(super) struct Tally {
     conflicts: u64,
     failures: Vec<Object>,
     status: u16,
-    took: i64,
+    elapsed_ms: i64,
 }
 
 impl Tally {
@@ -253,7 +253,7 @@ impl Tally {
 
     pub fn describe(&self) -> Object {
         self.counts()
-            .with("took", self.took)
+            .with("took", self.elapsed_ms)
             .with("timed_out", false)
             .list("failures", &self.failures)
     }
@@ -287,7 +287,7 @@ fn read_change(request: &Request<'_>, change: Change) -> Result<Job, String> {
     Job::new(request.names().to_owned(), query, change, &body)
 }
 
-pub(super) async fn change(request: &Request<'_>, change: Change) -> Answer {
+pub(super) async fn change(request: &Request<'_>, change: Change) -> HandlerResult {
     read_change(request, change)?.start(request).await
 }
 
@@ -317,6 +317,6 @@ fn read_reindex(body: &Value) -> Result<Job, String> {
     source.finish().and(target.finish()).map(|()| job)
 }
 
-pub(super) async fn reindex(request: &Request<'_>) -> Answer {
+pub(super) async fn reindex(request: &Request<'_>) -> HandlerResult {
     read_reindex(&read_body(request)?)?.start(request).await
 }

@@ -1,6 +1,6 @@
 //! Describes individual fields: `_mapping/field` and `_field_caps`.
 
-use super::{Answer, Request};
+use super::{HandlerResult, Request};
 use holdfast_fulltext::{
     Definition, Encoding, IndexInfo, Kind,
     options::{Options, fits, text_of},
@@ -25,7 +25,7 @@ fn mappings<'a>(definition: &'a Definition, patterns: &[String]) -> Vec<(String,
     all
 }
 
-pub(super) async fn field_mappings(request: &Request<'_>, names: &str) -> Answer {
+pub(super) async fn field_mappings(request: &Request<'_>, names: &str) -> HandlerResult {
     let patterns: Vec<String> = names.split(',').map(str::to_owned).collect();
     let describe = |index: &IndexInfo| {
         let fields = mappings(&index.definition, &patterns)
@@ -76,7 +76,7 @@ impl<'a> Capabilities<'a> {
     }
 
     fn describe(&self, type_name: &str, has_other_types: bool) -> Value {
-        let mut answer = json!({"type": type_name, "searchable": self.not_searchable.is_empty(), "aggregatable": self.not_aggregatable.is_empty()});
+        let mut description = json!({"type": type_name, "searchable": self.not_searchable.is_empty(), "aggregatable": self.not_aggregatable.is_empty()});
         let is_partial = |lacking: &[&str]| (1..self.indexes.len()).contains(&lacking.len());
         let lists = [
             ("indices", &self.indexes, has_other_types),
@@ -92,13 +92,13 @@ impl<'a> Capabilities<'a> {
             ),
         ];
         for (name, indexes, _) in lists.into_iter().filter(|(.., is_shown)| *is_shown) {
-            answer[name] = json!(indexes);
+            description[name] = json!(indexes);
         }
-        answer
+        description
     }
 }
 
-pub(super) async fn field_capabilities(request: &Request<'_>) -> Answer {
+pub(super) async fn field_capabilities(request: &Request<'_>) -> HandlerResult {
     let patterns = {
         let body = request.json()?;
         let body = Options::of("request", &body)?;

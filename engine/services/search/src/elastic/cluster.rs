@@ -1,7 +1,7 @@
 //! Describes the cluster as one node with one shard for each index.
 
 use super::{
-    Answer, Reply, Request,
+    HandlerResult, Reply, Request,
     reply::{Object, SHARDS},
 };
 use holdfast_fulltext::{
@@ -23,7 +23,7 @@ pub(super) fn info() -> Reply {
 }
 
 /// Reports green if a quorum responds, and fails otherwise.
-pub(super) async fn health(request: &Request<'_>, names: &str) -> Answer {
+pub(super) async fn health(request: &Request<'_>, names: &str) -> HandlerResult {
     let shards = request.reach.describe(names, Absent::Refused).await?.len();
     Ok(Reply::from(json!({
         "cluster_name": "holdfast", "status": "green", "timed_out": false, "number_of_nodes": 1, "number_of_data_nodes": 1,
@@ -34,7 +34,7 @@ pub(super) async fn health(request: &Request<'_>, names: &str) -> Answer {
 }
 
 /// Reports whether indexes are open, which clients check before they change settings.
-pub(super) async fn state(request: &Request<'_>, names: &str) -> Answer {
+pub(super) async fn state(request: &Request<'_>, names: &str) -> HandlerResult {
     let indexes = request.reach.describe(names, request.absent()).await?;
     let states: Value = indexes
         .iter()
@@ -57,7 +57,7 @@ pub(super) fn settings(request: &Request<'_>) -> Reply {
     json!({"persistent": {}, "transient": {}}).into()
 }
 
-pub(super) async fn statistics(request: &Request<'_>) -> Answer {
+pub(super) async fn statistics(request: &Request<'_>) -> HandlerResult {
     let of = |indexes: &[IndexInfo]| {
         let sum = |of: fn(&IndexInfo) -> u64| indexes.iter().map(of).sum::<u64>();
         let sums = json!({
@@ -71,18 +71,18 @@ pub(super) async fn statistics(request: &Request<'_>) -> Answer {
         .reach
         .describe(request.names(), request.absent())
         .await?;
-    let each: Value = indexes
+    let per_index: Value = indexes
         .chunks(1)
-        .map(|one| (one[0].name.clone(), of(one)))
+        .map(|chunk| (chunk[0].name.clone(), of(chunk)))
         .collect();
     Ok(Object::default()
         .raw("_shards", SHARDS)
         .with("_all", of(&indexes))
-        .with("indices", each)
+        .with("indices", per_index)
         .into())
 }
 
-pub(super) async fn cat(request: &Request<'_>, table: &str, names: &str) -> Answer {
+pub(super) async fn cat(request: &Request<'_>, table: &str, names: &str) -> HandlerResult {
     let indexes = request.reach.describe(names, request.absent()).await?;
     let unit = match request.parameter("bytes") {
         None => "b",
@@ -163,18 +163,21 @@ fn tabulate<'a>(
     for level in request.list("s").into_iter().rev() {
         let by = column(level.split(':').next().unwrap_or(level))?;
         let key = |row: &[&'a str]| (row[by].trim_end_matches('b').parse::<u64>().ok(), row[by]);
-        rows.sort_by(|one, other| {
+        rows.sort_by(|left, other| {
             if level.ends_with(":desc") {
-                key(other).cmp(&key(one))
+                key(other).cmp(&key(left))
             } else {
-                key(one).cmp(&key(other))
+                key(left).cmp(&key(other))
             }
         });
     }
-    let wanted = Some(request.list("h"))
-        .filter(|wanted| !wanted.is_empty())
+    let requested = Some(request.list("h"))
+        .filter(|requested| !requested.is_empty())
         .unwrap_or(header.to_vec());
-    let shown: Vec<usize> = wanted.into_iter().map(column).collect::<Result<_, _>>()?;
+    let shown: Vec<usize> = requested
+        .into_iter()
+        .map(column)
+        .collect::<Result<_, _>>()?;
     let has_header = request.flag("v");
     let format = request.parameter("format").unwrap_or("text");
     if !matches!(format, "json" | "text" | "txt") {

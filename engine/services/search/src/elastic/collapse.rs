@@ -2,7 +2,7 @@
 
 use super::{
     fields::value_of,
-    hits::{Extras, Scope, Wanted},
+    hits::{Extras, HitsRequest, Scope},
 };
 use holdfast_fulltext::{Address, Clause, Error, Field, Hit, Hits, Key, options::Options};
 use serde_json::{Value, json};
@@ -29,7 +29,7 @@ impl<'a> Collapse<'a> {
         let inner_hits = options.list("inner_hits");
         inner_hits
             .iter()
-            .try_for_each(|inner| Wanted::of_inner_hits(scope, inner).map(drop))?;
+            .try_for_each(|inner| HitsRequest::of_inner_hits(scope, inner).map(drop))?;
         // Groups are searched one at a time.
         options.ignore(&["max_concurrent_group_searches"]);
         options.finish()?;
@@ -57,7 +57,7 @@ impl<'a> Collapse<'a> {
         }
         let key = |hit: &Hit| {
             keys.binary_search_by_key(&hit.address, |(address, _)| *address)
-                .map_or(Key::Missing, |place| keys[place].1.clone())
+                .map_or(Key::Missing, |position| keys[position].1.clone())
         };
         Ok(hits.iter().map(key).collect())
     }
@@ -120,10 +120,10 @@ impl<'a> Collapse<'a> {
             json!([self.field.map(|field| value_of(field, key, None))]),
         );
         for inner in self.inner_hits {
-            let (name, wanted) = Wanted::of_inner_hits(self.scope, inner)?;
+            let (name, hits_request) = HitsRequest::of_inner_hits(self.scope, inner)?;
             extras.inner_hits.push((
                 name.unwrap_or_else(|| self.name.clone()),
-                wanted.among(clauses, documents)?,
+                hits_request.among(clauses, documents)?,
             ));
         }
         Ok(())

@@ -1,17 +1,17 @@
 //! Creates, lists and deletes data streams.
 
-use super::{Answer, Request, indexes::acknowledged};
+use super::{HandlerResult, Request, indexes::acknowledged};
 use holdfast_fulltext::{Absent, Error, ExtendedCommand, IndexInfo, options::fits};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-pub(super) async fn create(request: &Request<'_>, name: &str) -> Answer {
+pub(super) async fn create(request: &Request<'_>, name: &str) -> HandlerResult {
     let command = ExtendedCommand::CreateDataStream(name.to_owned());
     request.reach.propose_version_29(command).await?;
     acknowledged()
 }
 
-pub(super) async fn delete(request: &Request<'_>, patterns: &str) -> Answer {
+pub(super) async fn delete(request: &Request<'_>, patterns: &str) -> HandlerResult {
     if patterns.split(',').any(|pattern| pattern.starts_with('-')) {
         return Err(
             format!("[{patterns}] cannot exclude data streams; list those to delete").into(),
@@ -28,7 +28,7 @@ pub(super) fn generation(index: &IndexInfo) -> u64 {
     number.and_then(|number| number.parse().ok()).unwrap_or(0)
 }
 
-pub(super) async fn list(request: &Request<'_>, patterns: &str) -> Answer {
+pub(super) async fn list(request: &Request<'_>, patterns: &str) -> HandlerResult {
     let mut streams: BTreeMap<String, Vec<IndexInfo>> = BTreeMap::new();
     for index in request.reach.describe(patterns, Absent::Refused).await? {
         let is_listed = |name: &&str| patterns.split(',').any(|pattern| fits(pattern, name));
@@ -43,7 +43,7 @@ pub(super) async fn list(request: &Request<'_>, patterns: &str) -> Answer {
         return Err(Error::no_index(name).into());
     }
 
-    let described = request.reach.look(move |store, _| {
+    let described = request.reach.with_store(move |store, _| {
         let describe = |(name, indexes): (&String, &Vec<IndexInfo>)| {
             let backing = |index: &IndexInfo| json!({"index_name": index.name, "index_uuid": format!("{:x}", index.id)});
             json!({

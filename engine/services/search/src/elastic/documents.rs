@@ -1,7 +1,7 @@
 //! Writes and reads documents by their ids.
 
 use super::{
-    Answer, Reply, Request,
+    HandlerResult, Reply, Request,
     fields::{Fields, SourceFilter},
     hits::MAX_HITS,
     reply::Object,
@@ -46,18 +46,18 @@ pub(super) fn describe(written: &Written) -> (u16, Object) {
         Effect::Deleted => (200, "deleted"),
         Effect::NotFound => (404, "not_found"),
     };
-    let answer = Object::naming(&written.index, &written.id)
+    let response = Object::naming(&written.index, &written.id)
         .with("_version", written.revision)
         .with("result", result);
     (
         status,
-        answer
+        response
             .raw("_shards", r#"{"total":1,"successful":1,"failed":0}"#)
             .sequenced(written.version),
     )
 }
 
-pub(super) async fn write(request: &Request<'_>, verb: &str, id: Option<&str>) -> Answer {
+pub(super) async fn write(request: &Request<'_>, verb: &str, id: Option<&str>) -> HandlerResult {
     let conditions = request.parameters_as_json(&CONDITIONS);
     let change = Change::new(
         verb,
@@ -74,8 +74,8 @@ pub(super) async fn write(request: &Request<'_>, verb: &str, id: Option<&str>) -
     let is_refreshed = matches!(request.parameter("refresh"), Some("" | "true"));
 
     let written = writes::apply(request.reach, vec![change]).await.remove(0)?;
-    let (status, mut answer) = describe(&written);
-    answer = answer.maybe("forced_refresh", is_refreshed.then_some(true));
+    let (status, mut response) = describe(&written);
+    response = response.maybe("forced_refresh", is_refreshed.then_some(true));
     if shown.source.is_some() && !source.is_null() {
         let view = request
             .reach
@@ -92,11 +92,11 @@ pub(super) async fn write(request: &Request<'_>, verb: &str, id: Option<&str>) -
                 view.get(&written.id)?.as_ref(),
             )?)
         });
-        answer = answer.raw("get", got.await?.json());
+        response = response.raw("get", got.await?.json());
     }
     Ok(Reply {
         status,
-        ..answer.into()
+        ..response.into()
     })
 }
 
@@ -131,10 +131,10 @@ impl Shown {
             return Ok(named);
         };
         let fields = self.fields.of(definition, &document.source)?;
-        let answer = named
+        let response = named
             .with("_version", document.revision)
             .sequenced(document.version);
-        Ok(answer
+        Ok(response
             .with_source(definition, document, self.source.as_ref())
             .maybe("fields", (!fields.is_empty()).then_some(fields)))
     }
@@ -152,7 +152,7 @@ async fn fetch(request: &Request<'_>, id: &str) -> Result<Fetched, SearchError> 
     let name = reach.searchable(request.names())?;
     let attempt = move |budget: Arc<Budget>| {
         let (name, id) = (name.clone(), id.to_owned());
-        reach.look(move |store, disk| {
+        reach.with_store(move |store, disk| {
             let (index, document) = store.get(disk, &name, &id)?;
             budget.spend_bytes(document.as_ref().map_or(0, |found| found.source.len()))?;
             Ok(Fetched {
@@ -193,14 +193,14 @@ fn stored_fields(request: &Request<'_>) -> Vec<Value> {
         .collect()
 }
 
-pub(super) async fn get(request: &Request<'_>, id: &str) -> Answer {
+pub(super) async fn get(request: &Request<'_>, id: &str) -> HandlerResult {
     let Fetched {
         index,
         definition,
         document,
         routing,
     } = fetch(request, id).await?;
-    let answer = Shown::read(&request.source(), &stored_fields(request))?.describe(
+    let response = Shown::read(&request.source(), &stored_fields(request))?.describe(
         &index,
         &definition,
         id,
@@ -208,11 +208,11 @@ pub(super) async fn get(request: &Request<'_>, id: &str) -> Answer {
     )?;
     Ok(Reply {
         status: document.map_or(404, |_| 200),
-        ..answer.maybe("_routing", routing).into()
+        ..response.maybe("_routing", routing).into()
     })
 }
 
-pub(super) async fn source(request: &Request<'_>, id: &str) -> Answer {
+pub(super) async fn source(request: &Request<'_>, id: &str) -> HandlerResult {
     let Fetched {
         definition,
         document,
@@ -228,7 +228,7 @@ pub(super) async fn source(request: &Request<'_>, id: &str) -> Answer {
 }
 
 /// Returns the index, the id and the parts of each requested document.
-fn read_wanted(
+fn read_requested(
     request: &Request<'_>,
     body: &Value,
 ) -> Result<Vec<(String, String, Shown)>, String> {
@@ -239,54 +239,56 @@ fn read_wanted(
         .iter()
         .map(|id| json!({"_id": id}))
         .collect();
-    let read = |one| {
-        let one = Options::of("docs", one)?;
-        let index = one
+    let read = |entry| {
+        let entry = Options::of("docs", entry)?;
+        let index = entry
             .text("_index")?
             .or(request.indexes.clone())
             .ok_or("[docs] requires [_index]")?;
-        let stored = one
+        let stored = entry
             .get("stored_fields")
             .map_or(&stored[..], holdfast_fulltext::options::listed);
-        let wanted = (
+        let requested = (
             index,
-            one.required("_id")?,
-            Shown::read(one.get("_source").unwrap_or(&source), stored)?,
+            entry.required("_id")?,
+            Shown::read(entry.get("_source").unwrap_or(&source), stored)?,
         );
         // Routing is ignored, because there is only one shard.
-        one.ignore(&["routing"]);
-        one.finish().map(|()| wanted)
+        entry.ignore(&["routing"]);
+        entry.finish().map(|()| requested)
     };
-    let wanted: Vec<_> = ids
+    let requested: Vec<_> = ids
         .iter()
         .chain(body.list("docs"))
         .map(read)
         .collect::<Result<_, String>>()?;
-    match wanted.len() {
-        0..=MAX_HITS => body.finish().map(|()| wanted),
+    match requested.len() {
+        0..=MAX_HITS => body.finish().map(|()| requested),
         _ => Err(format!("[mget] exceeds the limit of {MAX_HITS} documents")),
     }
 }
 
-pub(super) async fn get_many(request: &Request<'_>) -> Answer {
-    let wanted = read_wanted(request, &request.json()?)?;
+pub(super) async fn get_many(request: &Request<'_>) -> HandlerResult {
+    let requested = read_requested(request, &request.json()?)?;
     let mut views = BTreeMap::new();
-    for (index, ..) in &wanted {
+    for (index, ..) in &requested {
         if !views.contains_key(index) {
             views.insert(index.clone(), request.reach.view(index, None).await);
         }
     }
     let documents = request.reach.render(move |budget| {
-        let answers = wanted.iter().map(|(index, id, shown)| match &views[index] {
-            Ok(view) => budget.spend(shown.describe(
-                &view.name,
-                &view.definition,
-                id,
-                view.get(id)?.as_ref(),
-            )?),
-            Err(rejection) => Ok(Object::naming(index, id).failing(rejection)),
-        });
-        answers.collect::<Result<Vec<_>, _>>()
+        let responses = requested
+            .iter()
+            .map(|(index, id, shown)| match &views[index] {
+                Ok(view) => budget.spend(shown.describe(
+                    &view.name,
+                    &view.definition,
+                    id,
+                    view.get(id)?.as_ref(),
+                )?),
+                Err(rejection) => Ok(Object::naming(index, id).failing(rejection)),
+            });
+        responses.collect::<Result<Vec<_>, _>>()
     });
     Ok(Object::default().list("docs", &documents.await?).into())
 }

@@ -71,10 +71,10 @@ impl Scope<'_> {
             .unwrap_or(MAX_HITS)
     }
 
-    pub fn check_limit(&self, what: &str, count: usize, setting: &str) -> Result<(), String> {
+    pub fn check_limit(&self, label: &str, count: usize, setting: &str) -> Result<(), String> {
         match self.limit(setting) {
             limit if count > limit => Err(format!(
-                "{what} is [{count}], but the limit is [{limit}] (index.{setting})"
+                "{label} is [{count}], but the limit is [{limit}] (index.{setting})"
             )),
             _ => Ok(()),
         }
@@ -101,7 +101,7 @@ impl Scope<'_> {
 }
 
 /// The requested hits, and the details to return for each.
-pub(super) struct Wanted<'a> {
+pub(super) struct HitsRequest<'a> {
     scope: Scope<'a>,
     pub page: Page<'a>,
     pub sort: Vec<Level<'a>>,
@@ -137,7 +137,7 @@ fn read_scripts(scripts: &Value) -> Result<Vec<(&str, Script)>, String> {
         .collect()
 }
 
-impl<'a> Wanted<'a> {
+impl<'a> HitsRequest<'a> {
     /// Parses the options common to a search, `top_hits` and `inner_hits`.
     pub fn read(
         scope: Scope<'a>,
@@ -177,7 +177,7 @@ impl<'a> Wanted<'a> {
             && !stored.contains(&"_source".into());
 
         let flag = |name| options.flag(name).map(Option::unwrap_or_default);
-        Ok(Wanted {
+        Ok(HitsRequest {
             scope,
             page: Page {
                 size,
@@ -208,26 +208,27 @@ impl<'a> Wanted<'a> {
     }
 
     pub fn of_search(scope: Scope<'a>, options: &Options<'a>) -> Result<Self, Error> {
-        let mut wanted = Wanted::read(scope, options, 10)?;
-        wanted.page.counted = match options.text("track_total_hits")?.as_deref() {
+        let mut hits_request = HitsRequest::read(scope, options, 10)?;
+        hits_request.page.counted = match options.text("track_total_hits")?.as_deref() {
             Some("true") => u64::MAX,
             Some("false" | "-1") => 0,
             _ => options.count("track_total_hits")?.unwrap_or(MAX_HITS) as u64,
         };
-        wanted.name_queries(options.value("query"))?;
-        wanted.page.least_score = options.number("min_score")?.map(|score| score as f32);
-        for (place, value) in options.list("search_after").iter().enumerate() {
-            wanted.page.after.push(
-                wanted
+        hits_request.name_queries(options.value("query"))?;
+        hits_request.page.least_score = options.number("min_score")?.map(|score| score as f32);
+        for (position, value) in options.list("search_after").iter().enumerate() {
+            hits_request.page.after.push(
+                hits_request
                     .sort
-                    .get(place)
+                    .get(position)
                     .map_or(Ok(key_of(value)), |level| level.parse(value))?,
             );
         }
-        if options.get("pit").is_some() && !wanted.sort.last().is_some_and(Level::is_written) {
-            wanted.shown_keys = wanted.sort.len().max(1) + 1;
+        if options.get("pit").is_some() && !hits_request.sort.last().is_some_and(Level::is_written)
+        {
+            hits_request.shown_keys = hits_request.sort.len().max(1) + 1;
         }
-        Ok(wanted)
+        Ok(hits_request)
     }
 
     /// Parses `inner_hits`. Returns its name, if it has one.
@@ -236,27 +237,27 @@ impl<'a> Wanted<'a> {
         inner_hits: &'a Value,
     ) -> Result<(Option<String>, Self), Error> {
         let options = Options::of("inner_hits", inner_hits)?;
-        let wanted = Wanted::read(scope, &options, 3)?;
+        let hits_request = HitsRequest::read(scope, &options, 3)?;
         scope.check_limit(
             "from + size of [inner_hits]",
-            wanted.page.size,
+            hits_request.page.size,
             "max_inner_result_window",
         )?;
         let name = options.text("name")?;
         // Unmapped paths are handled by the enclosing query.
         options.ignore(&["ignore_unmapped"]);
         options.finish()?;
-        Ok((name, wanted))
+        Ok((name, hits_request))
     }
 
     fn name_queries(&mut self, query: &Value) -> Result<(), Error> {
         let Scope {
             search, path, now, ..
         } = self.scope;
-        for (name, one) in query::named(query) {
+        for (name, named_query) in query::named(query) {
             self.named.push((
                 name.to_owned(),
-                query::read_all_at(search.0, path, one, now)?,
+                query::read_all_at(search.0, path, named_query, now)?,
             ));
         }
         Ok(())
@@ -371,16 +372,16 @@ impl<'a> Wanted<'a> {
         let (search, number) = (self.scope.search, hit.address.view());
         let (view, document) = (&search.0[number], search.document(hit.address)?);
         let position = search.position(hit.address, &document.source)?;
-        let mut answer = Object::default()
+        let mut output = Object::default()
             .with("_index", &view.name)
             .maybe("_id", self.has_ids.then_some(&document.id))
             .maybe("_nested", position.as_ref().map(nested_identity))
             .maybe("_routing", search.routing(hit.address)?)
             .maybe("_version", self.has_versions.then_some(document.revision));
         if self.has_sequence_numbers {
-            answer = answer.sequenced(document.version);
+            output = output.sequenced(document.version);
         }
-        answer = answer.with("_score", self.has_scores.then_some(hit.score));
+        output = output.with("_score", self.has_scores.then_some(hit.score));
 
         let metadata = [
             ("_id", json!(document.id)),
@@ -388,16 +389,16 @@ impl<'a> Wanted<'a> {
             ("_seq_no", json!(document.version - 1)),
             ("_version", json!(document.revision)),
         ];
-        let wanted = metadata
+        let requested = metadata
             .into_iter()
             .filter(|(name, _)| self.fields.names(name));
         extras
             .fields
-            .extend(wanted.map(|(name, value)| (name.to_owned(), json!([value]))));
+            .extend(requested.map(|(name, value)| (name.to_owned(), json!([value]))));
 
         let (path, source) = scoped_source(document, position);
         if let Some(filter) = &self.source {
-            answer = answer.raw(
+            output = output.raw(
                 "_source",
                 &unwrapped(&path, &filter.apply(&view.definition, &source))?,
             );
@@ -434,9 +435,9 @@ impl<'a> Wanted<'a> {
 
         let keys = hit.keys.iter().take(self.shown_keys).enumerate();
         let keys: Vec<Value> = keys
-            .map(|(place, key)| {
+            .map(|(index, key)| {
                 self.sort
-                    .get(place)
+                    .get(index)
                     .map_or_else(|| key_json(key), |level| level.print(key))
             })
             .collect();
@@ -447,7 +448,7 @@ impl<'a> Wanted<'a> {
             .flatten();
         let explanation = explanation.map(|of_query| explained(hit.score, of_query));
         let filled = |members: Map<String, Value>| (!members.is_empty()).then_some(members);
-        answer = answer
+        output = output
             .maybe("matched_queries", (!matched.is_empty()).then_some(matched))
             .maybe("fields", filled(extras.fields))
             .maybe(
@@ -457,7 +458,7 @@ impl<'a> Wanted<'a> {
             .maybe("sort", (!keys.is_empty()).then_some(keys))
             .maybe("_explanation", explanation);
         if !extras.inner_hits.is_empty() {
-            answer = answer.raw(
+            output = output.raw(
                 "inner_hits",
                 &source::object(
                     extras
@@ -467,7 +468,7 @@ impl<'a> Wanted<'a> {
                 ),
             );
         }
-        Ok(answer)
+        Ok(output)
     }
 
     /// Returns the name and the hits of the nested objects through which a hit matched.
@@ -476,7 +477,7 @@ impl<'a> Wanted<'a> {
         let mut clauses = vec![Clause::NOTHING; search.0.len()];
         clauses[parent.view()] = inner.clause.clone();
         let objects = search.nested(&[parent], &inner.path);
-        let (name, mut wanted) = Wanted::of_inner_hits(
+        let (name, mut hits_request) = HitsRequest::of_inner_hits(
             Scope {
                 queries: &clauses,
                 path: Some(&inner.path),
@@ -484,11 +485,11 @@ impl<'a> Wanted<'a> {
             },
             &inner.options,
         )?;
-        wanted.inner_hits = vec![inner.inner.clone(); search.0.len()];
-        wanted.name_queries(&inner.query)?;
+        hits_request.inner_hits = vec![inner.inner.clone(); search.0.len()];
+        hits_request.name_queries(&inner.query)?;
         Ok((
             name.unwrap_or_else(|| inner.path.clone()),
-            wanted.among(&clauses, &objects)?,
+            hits_request.among(&clauses, &objects)?,
         ))
     }
 }
@@ -514,8 +515,8 @@ fn explained(score: f32, of_query: Explanation) -> Explanation {
 
 fn nested_identity(position: &Position) -> Value {
     let mut identity = Value::Null;
-    for (place, (path, offset)) in position.steps.iter().enumerate().rev() {
-        let outer = place
+    for (depth, (path, offset)) in position.steps.iter().enumerate().rev() {
+        let outer = depth
             .checked_sub(1)
             .map_or(0, |outer| position.steps[outer].0.len() + 1);
         let inner = std::mem::replace(

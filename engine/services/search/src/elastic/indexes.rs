@@ -1,7 +1,7 @@
 //! Creates, changes, describes and deletes indexes.
 
 use super::{
-    Answer, Request,
+    HandlerResult, Request,
     aliases::aliases,
     reply::{Object, SHARDS},
 };
@@ -11,11 +11,11 @@ use holdfast_fulltext::{
 };
 use serde_json::{Value, json};
 
-pub(super) fn acknowledged() -> Answer {
+pub(super) fn acknowledged() -> HandlerResult {
     Ok(json!({"acknowledged": true}).into())
 }
 
-pub(super) async fn create(request: &Request<'_>) -> Answer {
+pub(super) async fn create(request: &Request<'_>) -> HandlerResult {
     request
         .reach
         .create(request.names(), request.json()?)
@@ -23,7 +23,7 @@ pub(super) async fn create(request: &Request<'_>) -> Answer {
     Ok(json!({"acknowledged": true, "shards_acknowledged": true, "index": request.names()}).into())
 }
 
-pub(super) async fn delete(request: &Request<'_>) -> Answer {
+pub(super) async fn delete(request: &Request<'_>) -> HandlerResult {
     let indexes = request.indexes_in("all").await?;
     if indexes
         .iter()
@@ -45,7 +45,7 @@ pub(super) async fn delete(request: &Request<'_>) -> Answer {
 }
 
 /// Adds `settings` or `mappings`.
-pub(super) async fn define(request: &Request<'_>, part: &str) -> Answer {
+pub(super) async fn define(request: &Request<'_>, part: &str) -> HandlerResult {
     let mut body = request.json()?;
     // The wrapper object is optional. If it has sibling members, the whole body is parsed, and rejected.
     if body
@@ -62,7 +62,7 @@ pub(super) async fn define(request: &Request<'_>, part: &str) -> Answer {
 pub(super) async fn set_open(
     request: &Request<'_>,
     command: fn(String) -> ExtendedCommand,
-) -> Answer {
+) -> HandlerResult {
     request
         .reach
         .propose_upgraded(command(request.names_in("all").await?))
@@ -71,7 +71,7 @@ pub(super) async fn set_open(
 }
 
 /// A no-op: writes are already durable and searchable, and each node merges independently.
-pub(super) async fn refresh(request: &Request<'_>) -> Answer {
+pub(super) async fn refresh(request: &Request<'_>) -> HandlerResult {
     request.indexes_in("open").await?;
     Ok(Object::default().raw("_shards", SHARDS).into())
 }
@@ -99,14 +99,14 @@ pub(super) fn print_settings(
     change_settings(&mut normal, settings)?;
     let mut flat = Vec::new();
     flatten("index".to_owned(), &normal, &mut flat);
-    let is_wanted = |name: &str| {
+    let is_selected = |name: &str| {
         patterns
             .split(',')
             .any(|pattern| pattern == "_all" || fits(pattern, name))
     };
     let flat: Value = flat
         .into_iter()
-        .filter(|(name, _)| is_wanted(name))
+        .filter(|(name, _)| is_selected(name))
         .collect();
     if request.flag("flat_settings") || flat == json!({}) {
         return Ok(flat);
@@ -116,15 +116,20 @@ pub(super) fn print_settings(
 }
 
 /// Describes indexes, or one part of their definitions. `settings` is a list of patterns.
-pub(super) async fn describe(request: &Request<'_>, part: Option<&str>, settings: &str) -> Answer {
+pub(super) async fn describe(
+    request: &Request<'_>,
+    part: Option<&str>,
+    settings: &str,
+) -> HandlerResult {
     request.flag("flat_settings");
     let describe = |index: &IndexInfo| {
         let mut all = json!({"number_of_shards": "1", "number_of_replicas": "0", "provided_name": index.name, "uuid": format!("{:x}", index.id)});
         change_settings(&mut all, index.definition.settings())?;
-        let whole = json!({"aliases": aliases(index, "*"), "mappings": index.definition.mappings(), "settings": print_settings(request, &all, settings)?});
+        let description = json!({"aliases": aliases(index, "*"), "mappings": index.definition.mappings(), "settings": print_settings(request, &all, settings)?});
         Ok((
             index.name.clone(),
-            part.map(|part| json!({part: whole[part]})).unwrap_or(whole),
+            part.map(|part| json!({part: description[part]}))
+                .unwrap_or(description),
         ))
     };
     let indexes = request

@@ -1,7 +1,7 @@
 //! The count, explain, validate and analyze APIs.
 
 use super::{
-    Answer, Reply, Request,
+    HandlerResult, Reply, Request,
     fields::SourceFilter,
     hits::MAX_HITS,
     query,
@@ -13,7 +13,7 @@ use holdfast_fulltext::{
 };
 use serde_json::{Value, json};
 
-pub(super) async fn count(request: &Request<'_>) -> Answer {
+pub(super) async fn count(request: &Request<'_>) -> HandlerResult {
     let (query, now) = (request.query().await?, request.reach.now());
     let views = request
         .reach
@@ -33,33 +33,33 @@ pub(super) async fn count(request: &Request<'_>) -> Answer {
         .into())
 }
 
-pub(super) async fn explain(request: &Request<'_>, id: &str) -> Answer {
+pub(super) async fn explain(request: &Request<'_>, id: &str) -> HandlerResult {
     let (query, now, id) = (request.query().await?, request.reach.now(), id.to_owned());
     let view = request.reach.view(request.names(), None).await?;
     let source = request.source();
     let filter = SourceFilter::read(&source)?.filter(|_| !source.is_null());
     let reply = request.reach.search(move || {
         let explanation = view.explain_clause(&query::read(&view, &query, now)?, &id)?;
-        let mut answer = Object::naming(&view.name, &id).with("matched", explanation.is_some());
+        let mut response = Object::naming(&view.name, &id).with("matched", explanation.is_some());
 if let Some(document) = view.get(&id)?.filter(|_| filter.is_some()) {
-    answer = answer.raw("get", Object::default().with("found", true).with_source(&view.definition, &document, filter.as_ref()).json());
+    response = response.raw("get", Object::default().with("found", true).with_source(&view.definition, &document, filter.as_ref()).json());
 }
         Ok(match explanation {
-            Some(explanation) => answer.with("explanation", explanation).into(),
-            None if view.get(&id)?.is_none() => Reply { status: 404, ..answer.into() },
-            None => answer.with("explanation", json!({"value": 0.0, "description": "the document does not match", "details": []})).into(),
+            Some(explanation) => response.with("explanation", explanation).into(),
+            None if view.get(&id)?.is_none() => Reply { status: 404, ..response.into() },
+            None => response.with("explanation", json!({"value": 0.0, "description": "the document does not match", "details": []})).into(),
         })
     });
     reply.await
 }
 
-pub(super) async fn validate(request: &Request<'_>) -> Answer {
+pub(super) async fn validate(request: &Request<'_>) -> HandlerResult {
     let (query, now) = (request.query().await?, request.reach.now());
     let views = request
         .reach
         .views(request.names(), request.absent())
         .await?;
-    let told = views
+    let explanations = views
         .into_iter()
         .map(move |view| match query::read(&view, &query, now) {
             Ok(query) => {
@@ -67,28 +67,31 @@ pub(super) async fn validate(request: &Request<'_>) -> Answer {
             }
             Err(error) => json!({"index": view.name, "valid": false, "error": error.message}),
         });
-    let told: Vec<Value> = request.reach.search(|| Ok(told.collect())).await?;
-    let answer = Object::default()
-        .raw("_shards", SHARDS)
-        .with("valid", told.iter().all(|one| one["valid"] == true));
-    Ok(answer
+    let explanations: Vec<Value> = request.reach.search(|| Ok(explanations.collect())).await?;
+    let response = Object::default().raw("_shards", SHARDS).with(
+        "valid",
+        explanations
+            .iter()
+            .all(|explanation| explanation["valid"] == true),
+    );
+    Ok(response
         .maybe(
             "explanations",
             [request.flag("explain"), request.flag("rewrite")]
                 .contains(&true)
-                .then_some(told),
+                .then_some(explanations),
         )
         .into())
 }
 
-pub(super) async fn analyze(request: &Request<'_>) -> Answer {
+pub(super) async fn analyze(request: &Request<'_>) -> HandlerResult {
     let definition = match &request.indexes {
         Some(name) => {
             let name = request.reach.readable(name)?;
             let missing = Error::no_index(&name);
             request
                 .reach
-                .look(move |store, _| store.definition(&name))
+                .with_store(move |store, _| store.definition(&name))
                 .await?
                 .ok_or(missing)?
         }
@@ -167,8 +170,8 @@ fn stages(
     };
     let (characters, filters) = (listed(&steps["char_filter"]), listed(&steps["filter"]));
     let filtered = (0..characters.len()).map(|last| {
-        let whole = tokens_of(&json!({"char_filter": characters[..=last], "tokenizer": "keyword"}))?;
-        Ok(json!({"name": name(&characters[last]), "filtered_text": Vec::from_iter(whole.iter().map(|token| &token["token"]))}))
+        let filtered = tokens_of(&json!({"char_filter": characters[..=last], "tokenizer": "keyword"}))?;
+        Ok(json!({"name": name(&characters[last]), "filtered_text": Vec::from_iter(filtered.iter().map(|token| &token["token"]))}))
     });
     let stage = |step: &Value, count: usize| {
         let tokens = tokens_of(

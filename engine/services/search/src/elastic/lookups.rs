@@ -63,7 +63,7 @@ async fn source(reach: Reach<'_>, index: String, id: String) -> Result<Value, Se
     let index = reach.searchable(&index)?;
     let missing = holdfast_fulltext::Error::no_index(&index);
     let (_, document) = reach
-        .look(move |store, disk| store.get(disk, &index, &id))
+        .with_store(move |store, disk| store.get(disk, &index, &id))
         .await?
         .ok_or(missing)?;
     let source = document.map_or("{}".to_owned(), |document| document.source);

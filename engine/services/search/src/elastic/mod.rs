@@ -37,7 +37,7 @@ pub(crate) use aliases::aliases;
 pub(crate) use fields::key_text;
 pub(crate) use hits::MAX_HITS;
 use holdfast_api::table::{
-    Access, Answering, Call, Effect, Head, Operation, Path, Reply as Described,
+    Access, Call, Effect, Head, Operation, Path, Reply as Described, ResponseFuture,
 };
 use holdfast_fulltext::ExtendedCommand;
 use holdfast_host::BoxFuture;
@@ -50,7 +50,7 @@ pub(crate) use tasks::TASK;
 
 pub(crate) const ROOT: &str = "/elasticsearch";
 
-type Answer = Result<Reply, SearchError>;
+type HandlerResult = Result<Reply, SearchError>;
 
 const fn operation(method: Method, effect: Effect) -> Operation {
     let (id, scope) = match effect {
@@ -129,18 +129,18 @@ pub(crate) const PATHS: &[Path] = &[
     },
 ];
 
-fn serve(mut call: Call<'_>) -> Answering<'_> {
+fn serve(mut call: Call<'_>) -> ResponseFuture<'_> {
     Box::pin(async move {
         let parameters = match Parameters::parse(call.head.uri.query()) {
             Ok(parameters) => parameters,
-            Err(problem) => return Ok(Reply::refusing(&problem.into()).into_response()),
+            Err(problem) => return Ok(Reply::from_error(&problem.into()).into_response()),
         };
         let identity = call.identity.take();
         let memory = call.memory();
         let request = match Request::read(&mut call, &parameters, identity.as_ref(), &memory).await
         {
             Ok(request) => request,
-            Err(rejection) => return Ok(Reply::refusing(&rejection).into_response()),
+            Err(rejection) => return Ok(Reply::from_error(&rejection).into_response()),
         };
         let method = if call.head.method == Method::HEAD {
             "GET"
@@ -160,13 +160,13 @@ fn serve(mut call: Call<'_>) -> Answering<'_> {
             reads(&request, method, &path)
                 .or_else(|| changes(&request, method, &path).filter(|_| may_change))
         };
-        let answer = match of_definitions.or_else(of_documents) {
-            Some(answer) => {
+        let response = match of_definitions.or_else(of_documents) {
+            Some(response) => {
                 async {
                     if !expands_patterns {
                         request.check().await?;
                     }
-                    let reply = answer.await?;
+                    let reply = response.await?;
                     parameters.finish()?;
                     Ok(reply)
                 }
@@ -178,8 +178,8 @@ fn serve(mut call: Call<'_>) -> Answering<'_> {
             )
             .into()),
         };
-        let reply = answer.map_or_else(
-            |rejection| Reply::refusing(&rejection),
+        let reply = response.map_or_else(
+            |rejection| Reply::from_error(&rejection),
             |reply| reply.filtered(&filter_path),
         );
         Ok(if is_pretty { reply.indented() } else { reply }.into_response())
@@ -191,7 +191,7 @@ fn describes<'a>(
     request: &'a Request<'a>,
     method: &str,
     path: &'a [&'a str],
-) -> Option<BoxFuture<'a, Answer>> {
+) -> Option<BoxFuture<'a, HandlerResult>> {
     Some(match (method, path) {
         ("GET", []) if request.indexes.is_none() => Box::pin(async { Ok(cluster::info()) }),
         ("GET", []) => Box::pin(indexes::describe(request, None, "*")),
@@ -228,7 +228,7 @@ fn defines<'a>(
     request: &'a Request<'a>,
     method: &str,
     path: &'a [&'a str],
-) -> Option<BoxFuture<'a, Answer>> {
+) -> Option<BoxFuture<'a, HandlerResult>> {
     Some(match (method, path, request.indexes.is_some()) {
         ("PUT", ["_settings"], _) => Box::pin(indexes::define(request, "settings")),
         ("POST", ["_aliases"], false) => Box::pin(aliases::change_many(request)),
@@ -267,7 +267,7 @@ fn reads<'a>(
     request: &'a Request<'a>,
     method: &str,
     path: &'a [&'a str],
-) -> Option<BoxFuture<'a, Answer>> {
+) -> Option<BoxFuture<'a, HandlerResult>> {
     Some(match (method, path) {
         (_, ["_cluster" | "_cat" | "_tasks" | "_render", ..] | ["_search", "scroll", ..])
             if request.indexes.is_some() =>
@@ -292,7 +292,7 @@ fn reads<'a>(
         ("GET", ["_source", id]) => Box::pin(documents::source(request, id)),
         ("GET" | "POST", ["_mget"]) => Box::pin(documents::get_many(request)),
         ("GET" | "POST", ["_search"]) => Box::pin(search::search(request)),
-        ("GET" | "POST", ["_msearch"]) => Box::pin(search::many(request)),
+        ("GET" | "POST", ["_msearch"]) => Box::pin(search::multi_search(request)),
         ("GET" | "POST", ["_search", "scroll", id @ ..]) => {
             Box::pin(search::scroll(request, id.first().copied()))
         }
@@ -312,7 +312,7 @@ fn changes<'a>(
     request: &'a Request<'a>,
     method: &str,
     path: &'a [&'a str],
-) -> Option<BoxFuture<'a, Answer>> {
+) -> Option<BoxFuture<'a, HandlerResult>> {
     Some(match (method, path) {
         ("PUT" | "POST", ["_bulk"]) => Box::pin(bulk::bulk(request)),
         ("POST", ["_reindex"]) if request.indexes.is_none() => Box::pin(by_query::reindex(request)),

@@ -94,7 +94,7 @@ impl Parameters {
         for entry in lists.flat_map(|list| list.split(' ')) {
             match entry.split_once('=') {
                 Some((name, value))
-                    if self.values.get(name).is_some_and(|given| given == value) =>
+                    if self.values.get(name).is_some_and(|actual| actual == value) =>
                 {
                     usage.names.insert(name)
                 }

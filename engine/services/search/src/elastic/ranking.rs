@@ -1,7 +1,7 @@
 //! Builds the query of a search from `query`, `knn`, `rank` and `retriever`, and applies `rescore`.
 
 use super::{
-    hits::{Scope, Wanted},
+    hits::{HitsRequest, Scope},
     query::{self, Parsed},
 };
 use holdfast_fulltext::{
@@ -329,11 +329,11 @@ impl Rescore {
                 (self.combine)(first, second * self.weights.1)
             });
         }
-        hits.sort_by(|one, other| {
+        hits.sort_by(|left, other| {
             other
                 .score
-                .total_cmp(&one.score)
-                .then(one.address.cmp(&other.address))
+                .total_cmp(&left.score)
+                .then(left.address.cmp(&other.address))
         });
         Ok(())
     }
@@ -342,7 +342,7 @@ impl Rescore {
 /// Finds the hits of a search, and applies its list `rescore`.
 pub(super) fn find(
     scope: Scope<'_>,
-    wanted: &mut Wanted<'_>,
+    hits_request: &mut HitsRequest<'_>,
     clauses: &[Clause],
     rescore: &[Value],
 ) -> Result<Hits, Error> {
@@ -351,22 +351,22 @@ pub(super) fn find(
         .map(|step| Rescore::read(scope, step))
         .collect::<Result<Vec<_>, _>>()?;
     let Some(window) = steps.iter().map(|step| step.window).max() else {
-        return wanted.find(clauses);
+        return hits_request.find(clauses);
     };
-    if wanted.collapse.is_some() {
+    if hits_request.collapse.is_some() {
         return Err("cannot use `collapse` in conjunction with `rescore`"
             .to_owned()
             .into());
     }
-    if !wanted.sort.is_empty() || !wanted.page.after.is_empty() {
+    if !hits_request.sort.is_empty() || !hits_request.page.after.is_empty() {
         return Err("[rescore] cannot be combined with [sort] or [search_after]"
             .to_owned()
             .into());
     }
 
-    let size = wanted.page.size;
-    wanted.page.size = size.max(window);
-    let mut found = wanted.find(clauses)?;
+    let size = hits_request.page.size;
+    hits_request.page.size = size.max(window);
+    let mut found = hits_request.find(clauses)?;
     steps
         .iter()
         .try_for_each(|step| step.apply(scope.search, &mut found.hits))?;

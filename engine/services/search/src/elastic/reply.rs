@@ -64,7 +64,7 @@ impl Object {
     }
 
     /// Adds the members `error` and `status`.
-    pub fn refusing(self, rejection: &SearchError) -> Object {
+    pub fn with_error(self, rejection: &SearchError) -> Object {
         let (status, error) = describe(rejection);
         self.with("error", error).with("status", status)
     }
@@ -115,19 +115,19 @@ pub(super) fn describe(rejection: &SearchError) -> (u16, Value) {
         ErrorKind::Conflict => (409, "version_conflict_engine_exception"),
         ErrorKind::Storage => (503, "corrupt_index_exception"),
     };
-    let mut told = json!({"type": kind, "reason": error.message, "index": error.index});
+    let mut description = json!({"type": kind, "reason": error.message, "index": error.index});
     if error.kind == ErrorKind::NoIndex {
         (
-            told["resource.type"],
-            told["resource.id"],
-            told["index_uuid"],
+            description["resource.type"],
+            description["resource.id"],
+            description["index_uuid"],
         ) = (
             "index_or_alias".into(),
-            told["index"].clone(),
+            description["index"].clone(),
             "_na_".into(),
         );
     }
-    (status, told)
+    (status, description)
 }
 
 fn with_root_cause(rejection: &SearchError) -> (u16, Value) {
@@ -166,7 +166,7 @@ impl Reply {
         Reply { status: 200, body }
     }
 
-    pub fn refusing(rejection: &SearchError) -> Reply {
+    pub fn from_error(rejection: &SearchError) -> Reply {
         let (status, error) = with_root_cause(rejection);
         Reply {
             status,

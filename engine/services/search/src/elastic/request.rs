@@ -307,11 +307,11 @@ impl<'a> Request<'a> {
                 .peekable();
             named.peek().is_some() && named.all(|index| !index.definition.is_closed())
         };
-        let kept = self.names().split(',').filter(|name| {
+        let present = self.names().split(',').filter(|name| {
             name.contains('*') || name.starts_with('-') || *name == "_all" || is_available(name)
         });
         // The exclusion keeps the list valid if no name is left.
-        Ok(Vec::from_iter(["-*"].into_iter().chain(kept)).join(","))
+        Ok(Vec::from_iter(["-*"].into_iter().chain(present)).join(","))
     }
 
     pub fn parameter(&self, name: &'static str) -> Option<&str> {
@@ -339,7 +339,7 @@ impl<'a> Request<'a> {
     }
 
     /// Returns the milliseconds since the request was read.
-    pub fn took(&self) -> u64 {
+    pub fn elapsed_ms(&self) -> u64 {
         self.reach.backend.host.now().since(self.began).as_millis() as u64
     }
 

@@ -2,8 +2,8 @@
 //! continue them.
 
 use super::{
-    Answer, Reply, Request, aggregations,
-    hits::{Scope, Wanted},
+    HandlerResult, Reply, Request, aggregations,
+    hits::{HitsRequest, Scope},
     lookups, query, ranking,
     reply::{Object, SHARDS},
     request::{check_expansion, object, search_body},
@@ -86,9 +86,9 @@ impl Progress {
                 .iter()
                 .all(|name| body.get(name).is_none());
 
-        let mut wanted = Wanted::of_search(scope, &body)?;
-        wanted.inner_hits = inner_hits;
-        check_inner_hits(scope, &wanted)?;
+        let mut hits_request = HitsRequest::of_search(scope, &body)?;
+        hits_request.inner_hits = inner_hits;
+        check_inner_hits(scope, &hits_request)?;
         let shown = match body.get("post_filter") {
             _ if only_suggests => vec![Clause::NOTHING; views.len()],
             None => queries.clone(),
@@ -105,39 +105,43 @@ impl Progress {
         body.ignore(&["timeout", "stats"]);
         body.finish()?;
 
-        let is_counted = wanted.page.counted > 0;
+        let is_counted = hits_request.page.counted > 0;
         if let Ok(after) = postcard::from_bytes::<Vec<Key>>(&self.after) {
-            (wanted.page.after, wanted.page.counted) = (after, 0);
+            (hits_request.page.after, hits_request.page.counted) = (after, 0);
         } else if self.is_total_bare && is_counted {
-            wanted.page.counted = u64::MAX;
+            hits_request.page.counted = u64::MAX;
         }
-        let found = ranking::find(scope, &mut wanted, &shown, rescore)?;
+        let found = ranking::find(scope, &mut hits_request, &shown, rescore)?;
         let total = match self.total.unwrap_or(found.total) {
             _ if self.is_total_bare && !is_counted => Some(json!(-1)),
             total if self.total.is_some() && !self.is_total_bare => {
                 Some(json!({"value": total, "relation": "eq"}))
             }
-            total => wanted.total(total),
+            total => hits_request.total(total),
         };
 
-        let mut answer = Object::default()
+        let mut response = Object::default()
             .with("timed_out", false)
             .raw("_shards", SHARDS)
-            .raw("hits", wanted.write(&shown, total, &found.hits)?.json());
+            .raw(
+                "hits",
+                hits_request.write(&shown, total, &found.hits)?.json(),
+            );
         if self.total.is_none() {
-            let aggregations = aggregations
-                .map(|all| aggregations::of_search(scope, all, &wanted.all_matches(&queries)?));
-            answer = answer.maybe("aggregations", aggregations.transpose()?);
-            answer = answer.maybe(
+            let aggregations = aggregations.map(|all| {
+                aggregations::of_search(scope, all, &hits_request.all_matches(&queries)?)
+            });
+            response = response.maybe("aggregations", aggregations.transpose()?);
+            response = response.maybe(
                 "suggest",
                 suggestions
-                    .map(|all| suggest::of(&scope, all, wanted.source.as_ref()))
+                    .map(|all| suggest::of(&scope, all, hits_request.source.as_ref()))
                     .transpose()?,
             );
         }
         let last = found.hits.last();
         Ok(Page {
-            response: answer,
+            response,
             after: last.map(|last| postcard::to_stdvec(&last.keys).expect("keys encode")),
             total: found.total,
         })
@@ -156,16 +160,16 @@ impl Progress {
         let mut progress = Arc::unwrap_or_clone(progress);
         progress.after = page.after.unwrap_or(progress.after);
         progress.total.get_or_insert(page.total);
-        Ok((page.response.with("took", request.took()), progress))
+        Ok((page.response.with("took", request.elapsed_ms()), progress))
     }
 }
 
 /// Validates the options that only a hit would use, and their combination with `search_after`.
-fn check_inner_hits(scope: Scope<'_>, wanted: &Wanted<'_>) -> Result<(), Error> {
-    for inner_hits in &wanted.inner_hits {
+fn check_inner_hits(scope: Scope<'_>, hits_request: &HitsRequest<'_>) -> Result<(), Error> {
+    for inner_hits in &hits_request.inner_hits {
         let mut names = std::collections::BTreeSet::new();
         for inner in inner_hits {
-            let (name, _) = Wanted::of_inner_hits(
+            let (name, _) = HitsRequest::of_inner_hits(
                 Scope {
                     path: Some(&inner.path),
                     ..scope
@@ -179,14 +183,14 @@ fn check_inner_hits(scope: Scope<'_>, wanted: &Wanted<'_>) -> Result<(), Error> 
             }
         }
     }
-    let Some(collapse) = wanted
+    let Some(collapse) = hits_request
         .collapse
         .as_ref()
-        .filter(|_| !wanted.page.after.is_empty())
+        .filter(|_| !hits_request.page.after.is_empty())
     else {
         return Ok(());
     };
-    match &wanted.sort[..] {
+    match &hits_request.sort[..] {
         [only] if only.field_name() == collapse.field.map(|field| field.name.as_str()) => Ok(()),
         _ => Err("cannot use `collapse` in conjunction with `search_after` unless the search is sorted only by the same field".to_owned().into()),
     }
@@ -214,7 +218,7 @@ async fn pin(request: &Request<'_>, keep: i64) -> Result<u64, SearchError> {
 async fn pinned(request: &Request<'_>, pin: u64) -> Result<(Vec<Arc<View>>, String), SearchError> {
     let found = request
         .reach
-        .look(move |store, disk| store.pinned(disk, pin))
+        .with_store(move |store, disk| store.pinned(disk, pin))
         .await?;
     let (views, note) = found.ok_or_else(|| ErrorKind::NoPin.because("No search context found"))?;
     for view in &views {
@@ -324,12 +328,12 @@ fn read_point(point: &Value) -> Result<(String, Option<String>), String> {
     options.finish().map(|()| members)
 }
 
-pub(super) async fn search(request: &Request<'_>) -> Answer {
+pub(super) async fn search(request: &Request<'_>) -> HandlerResult {
     run(request, request.search()?).await
 }
 
 /// Runs a search, or begins a scroll.
-pub(super) async fn run(request: &Request<'_>, mut body: Value) -> Answer {
+pub(super) async fn run(request: &Request<'_>, mut body: Value) -> HandlerResult {
     let Some(keep) = request.parameter("scroll").map(keep).transpose()? else {
         return Ok(once(request, &Target::of(request), body).await?.into());
     };
@@ -349,15 +353,20 @@ pub(super) async fn run(request: &Request<'_>, mut body: Value) -> Answer {
     body["track_total_hits"] = true.into();
     let progress = Progress::new(request, body);
     let pin = pin(request, keep).await?;
-    let answer = turn_page(request, pin, keep, Some(progress)).await;
-    if answer.is_err() {
+    let response = turn_page(request, pin, keep, Some(progress)).await;
+    if response.is_err() {
         // Best effort: the pin expires anyway.
         let _ = request.reach.propose(Command::Unpin(Some(vec![pin]))).await;
     }
-    answer
+    response
 }
 
-async fn turn_page(request: &Request<'_>, pin: u64, keep: i64, first: Option<Progress>) -> Answer {
+async fn turn_page(
+    request: &Request<'_>,
+    pin: u64,
+    keep: i64,
+    first: Option<Progress>,
+) -> HandlerResult {
     let (views, note) = pinned(request, pin).await?;
     let mut progress = first
         .or_else(|| serde_json::from_str(&note).ok())
@@ -365,7 +374,7 @@ async fn turn_page(request: &Request<'_>, pin: u64, keep: i64, first: Option<Pro
     let flag = |name, first| request.parameters.flag(name).unwrap_or(first);
     progress.is_total_bare = flag("rest_total_hits_as_int", progress.is_total_bare);
     progress.is_typed = flag("typed_keys", progress.is_typed);
-    let (answer, progress) = progress.go_on(request, views).await?;
+    let (response, progress) = progress.go_on(request, views).await?;
     request
         .reach
         .propose(Command::Renew(
@@ -374,10 +383,10 @@ async fn turn_page(request: &Request<'_>, pin: u64, keep: i64, first: Option<Pro
             serde_json::to_string(&progress).expect("it was JSON"),
         ))
         .await?;
-    Ok(answer.with("_scroll_id", format!("{pin:x}")).into())
+    Ok(response.with("_scroll_id", format!("{pin:x}")).into())
 }
 
-pub(super) async fn scroll(request: &Request<'_>, id: Option<&str>) -> Answer {
+pub(super) async fn scroll(request: &Request<'_>, id: Option<&str>) -> HandlerResult {
     let (pin, keep) = read_scroll(request, id)?;
     turn_page(request, pin, keep, None).await
 }
@@ -395,7 +404,7 @@ fn read_scroll(request: &Request<'_>, id: Option<&str>) -> Result<(u64, i64), St
     options.finish().map(|()| (pin, keep))
 }
 
-pub(super) async fn open_point(request: &Request<'_>) -> Answer {
+pub(super) async fn open_point(request: &Request<'_>) -> HandlerResult {
     let pin = pin(
         request,
         keep(
@@ -411,7 +420,7 @@ pub(super) async fn open_point(request: &Request<'_>) -> Answer {
         .into())
 }
 
-pub(super) async fn close(request: &Request<'_>, ids: Option<&str>) -> Answer {
+pub(super) async fn close(request: &Request<'_>, ids: Option<&str>) -> HandlerResult {
     let mut body = request.json()?;
     if let Some(id) = request
         .parameter("scroll_id")
@@ -452,8 +461,8 @@ pub(super) async fn close(request: &Request<'_>, ids: Option<&str>) -> Answer {
     })
 }
 
-pub(super) async fn many(request: &Request<'_>) -> Answer {
-    let (lines, mut answers, budget) = (
+pub(super) async fn multi_search(request: &Request<'_>) -> HandlerResult {
+    let (lines, mut responses, budget) = (
         request.body().trim_end().lines().collect::<Vec<_>>(),
         Vec::new(),
         Budget::new(request.reach.memory),
@@ -468,17 +477,17 @@ pub(super) async fn many(request: &Request<'_>) -> Answer {
     }
     for [header, body] in pairs {
         let target = Target::of_header(request, header)?;
-        let answer = once(request, &target, search_body(body)?).await;
-        let answer = answer.map_or_else(
+        let response = once(request, &target, search_body(body)?).await;
+        let response = response.map_or_else(
             |rejection| Object::default().failing(&rejection),
-            |answer| answer.with("status", 200),
+            |response| response.with("status", 200),
         );
         let host = &request.reach.backend.host;
-        budget.retain(host, answer.json().len()).await?;
-        answers.push(answer);
+        budget.retain(host, response.json().len()).await?;
+        responses.push(response);
     }
     Ok(Object::default()
-        .with("took", request.took())
-        .list("responses", &answers)
+        .with("took", request.elapsed_ms())
+        .list("responses", &responses)
         .into())
 }

@@ -251,13 +251,13 @@ impl<'a> Level<'a> {
         )
     }
 
-    fn compare(&self, one: &Key, other: &Key) -> Ordering {
+    fn compare(&self, left: &Key, other: &Key) -> Ordering {
         let is_last = |key: &Key| (*key == Key::Missing) == (self.missing == Missing::Last);
-        is_last(one).cmp(&is_last(other)).then_with(|| {
+        is_last(left).cmp(&is_last(other)).then_with(|| {
             if self.is_descending {
-                other.cmp(one)
+                other.cmp(left)
             } else {
-                one.cmp(other)
+                left.cmp(other)
             }
         })
     }
@@ -383,7 +383,7 @@ impl Mode {
 
 pub(super) fn key_json(key: &Key) -> Value {
     match key {
-        Key::Whole(whole) => (*whole).into(),
+        Key::Whole(integer) => (*integer).into(),
         Key::Real(real) => (*real).into(),
         Key::Text(text) => text.as_str().into(),
         Key::Missing => Value::Null,
@@ -442,10 +442,10 @@ pub(super) fn top(
         let orders = keys(row)
             .zip(others)
             .enumerate()
-            .map(|(place, (one, other))| {
+            .map(|(position, (left, other))| {
                 levels
-                    .get(place)
-                    .map_or_else(|| one.cmp(other), |level| level.compare(one, other))
+                    .get(position)
+                    .map_or_else(|| left.cmp(other), |level| level.compare(left, other))
             });
         orders.fold(Ordering::Equal, Ordering::then)
     };
@@ -454,10 +454,10 @@ pub(super) fn top(
         .filter(|row| page.after.is_empty() || compare(*row, &mut page.after.iter()).is_gt())
         .collect();
     if rows.len() > page.size {
-        rows.select_nth_unstable_by(page.size, |one, other| compare(*one, &mut keys(*other)));
+        rows.select_nth_unstable_by(page.size, |left, other| compare(*left, &mut keys(*other)));
         rows.truncate(page.size);
     }
-    rows.sort_unstable_by(|one, other| compare(*one, &mut keys(*other)));
+    rows.sort_unstable_by(|left, other| compare(*left, &mut keys(*other)));
     let hits = rows.into_iter().map(|row| Hit {
         address: matches[row].0,
         score: matches[row].1,

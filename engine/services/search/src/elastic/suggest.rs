@@ -30,18 +30,18 @@ pub(super) fn of(
     selection: Option<&SourceFilter>,
 ) -> Result<Value, Error> {
     let all = Options::of("suggest", all)?;
-    let (common, mut answers) = (all.text("text")?, Map::new());
-    for (name, one) in all.others() {
-        let one = Options::of(name, one)?;
-        let text = one
+    let (common, mut outputs) = (all.text("text")?, Map::new());
+    for (name, entry) in all.others() {
+        let entry = Options::of(name, entry)?;
+        let text = entry
             .text("text")?
-            .or(one.text("prefix")?)
+            .or(entry.text("prefix")?)
             .or(common.clone())
             .filter(|text| text.len() <= MAX_TEXT_BYTES);
         let text = text.ok_or_else(|| {
             format!("[{name}] requires a [text] or [prefix] of at most {MAX_TEXT_BYTES} bytes")
         })?;
-        let (kind, options) = one.other("one suggester")?;
+        let (kind, options) = entry.other("one suggester")?;
         let options = Options::of(kind, options)?;
         let field = options.required("field")?;
         let fields: Vec<_> = scope
@@ -90,9 +90,9 @@ pub(super) fn of(
             }
         };
         suggester.options.finish()?;
-        answers.insert(scope.key(kind, name), entries.into());
+        outputs.insert(scope.key(kind, name), entries.into());
     }
-    Ok(answers.into())
+    Ok(outputs.into())
 }
 
 impl Suggester<'_> {
@@ -142,22 +142,23 @@ impl Suggester<'_> {
                         .or_insert(similar);
                 }
             }
-            let least = factor.saturating_mul(all.remove(word).map_or(0, |own| own.documents));
+            let min_documents =
+                factor.saturating_mul(all.remove(word).map_or(0, |own| own.documents));
             let mut good: Vec<Similar> = all
                 .into_values()
-                .filter(|similar| similar.documents > least && similar.score >= 0.5)
+                .filter(|similar| similar.documents > min_documents && similar.score >= 0.5)
                 .collect();
-            good.sort_by_key(|one| {
+            good.sort_by_key(|candidate| {
                 Reverse((
-                    is_by_count.then_some(one.documents),
-                    one.score.to_bits(),
-                    one.documents,
+                    is_by_count.then_some(candidate.documents),
+                    candidate.score.to_bits(),
+                    candidate.documents,
                 ))
             });
             let best = good
                 .iter()
                 .take(self.size)
-                .map(|one| json!({"text": one.term, "score": one.score, "freq": one.documents}));
+                .map(|candidate| json!({"text": candidate.term, "score": candidate.score, "freq": candidate.documents}));
             entries.push(self.entry(token.bytes(), best.collect()));
         }
         Ok(entries)
@@ -271,18 +272,19 @@ impl Suggester<'_> {
         for (view, field) in &self.fields {
             let (mut completions, mut ids) = (view.completions(field, &typed)?, BTreeSet::new());
             while ids.len() < self.size
-                && let Some(one) = completions.next().transpose()?
+                && let Some(completion) = completions.next().transpose()?
             {
-                if !ids.contains(&one.document.id)
-                    && (texts.insert(one.text.clone()) || !skips_duplicates)
+                if !ids.contains(&completion.document.id)
+                    && (texts.insert(completion.text.clone()) || !skips_duplicates)
                 {
-                    let option = Object::naming(&view.name, &one.document.id)
-                        .with("text", &one.text)
-                        .with("_score", f64::from(one.weight));
-                    let option = option.with_source(&view.definition, &one.document, selection);
+                    let option = Object::naming(&view.name, &completion.document.id)
+                        .with("text", &completion.text)
+                        .with("_score", f64::from(completion.weight));
+                    let option =
+                        option.with_source(&view.definition, &completion.document, selection);
                     let option = scope.budget.spend(option)?;
-                    found.push((one.weight, scope.budget.parse(&option)?));
-                    ids.insert(one.document.id);
+                    found.push((completion.weight, scope.budget.parse(&option)?));
+                    ids.insert(completion.document.id);
                 }
             }
         }

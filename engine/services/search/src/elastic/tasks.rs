@@ -2,7 +2,7 @@
 //! If its node stops, the pin expires and the task is no longer found.
 
 use super::{
-    Answer, Reply, Request,
+    HandlerResult, Reply, Request,
     by_query::{Tally, Work},
     reply::{Object, describe},
     search::pin_named,
@@ -55,7 +55,7 @@ impl Task {
 }
 
 /// Runs work in the background, and responds with the id of its task.
-pub(super) async fn spawn(reach: Reach<'_>, names: &str, work: Arc<Work>) -> Answer {
+pub(super) async fn spawn(reach: Reach<'_>, names: &str, work: Arc<Work>) -> HandlerResult {
     let backend = reach
         .handle
         .backend
@@ -104,7 +104,7 @@ pub(super) async fn spawn(reach: Reach<'_>, names: &str, work: Arc<Work>) -> Ans
     Ok(json!({"task": id}).into())
 }
 
-pub(super) async fn get(request: &Request<'_>, id: &str) -> Answer {
+pub(super) async fn get(request: &Request<'_>, id: &str) -> HandlerResult {
     let reach = request.reach;
     let pin = pin_named(
         id.strip_prefix(NODE)
@@ -119,8 +119,8 @@ pub(super) async fn get(request: &Request<'_>, id: &str) -> Answer {
         ))
     };
     loop {
-        let found =
-            reach.look(move |store, disk| Ok(store.pinned(disk, pin).ok().map(|(_, note)| note)));
+        let found = reach
+            .with_store(move |store, disk| Ok(store.pinned(disk, pin).ok().map(|(_, note)| note)));
         let note = found.await?.flatten().ok_or_else(missing)?;
         let state: Value = note.parse().unwrap_or_default();
         reach.searchable(state["task"]["description"].as_str().ok_or_else(missing)?)?;

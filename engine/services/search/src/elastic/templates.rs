@@ -1,7 +1,7 @@
 //! Stores and lists index, component and search templates, and runs search templates.
 
 use super::{
-    Answer, Reply, Request,
+    HandlerResult, Reply, Request,
     indexes::{acknowledged, print_settings},
     mustache,
     request::search_body,
@@ -81,7 +81,7 @@ fn normalized(kind: TemplateKind, body: &Value) -> Result<Value, String> {
     options.finish().map(|()| stored)
 }
 
-pub(super) async fn put(request: &Request<'_>, kind: TemplateKind, name: &str) -> Answer {
+pub(super) async fn put(request: &Request<'_>, kind: TemplateKind, name: &str) -> HandlerResult {
     let reach = request.reach;
     let body = request.json_with(if kind == TemplateKind::Legacy {
         &["order"]
@@ -102,7 +102,7 @@ pub(super) async fn put(request: &Request<'_>, kind: TemplateKind, name: &str) -
         TemplateKind::Index => {
             let own = template.clone();
             reach
-                .look(move |store, _| store.composed(&own))
+                .with_store(move |store, _| store.composed(&own))
                 .await?
                 .unwrap_or_else(|| template["template"].clone())
         }
@@ -129,7 +129,11 @@ pub(super) async fn put(request: &Request<'_>, kind: TemplateKind, name: &str) -
     acknowledged()
 }
 
-pub(super) async fn delete(request: &Request<'_>, kind: TemplateKind, pattern: &str) -> Answer {
+pub(super) async fn delete(
+    request: &Request<'_>,
+    kind: TemplateKind,
+    pattern: &str,
+) -> HandlerResult {
     request
         .reach
         .propose_upgraded(ExtendedCommand::DeleteTemplates(kind, pattern.to_owned()))
@@ -143,7 +147,7 @@ async fn find(
     patterns: &str,
 ) -> Result<Vec<(String, Value)>, SearchError> {
     let patterns = patterns.to_owned();
-    let found = request.reach.look(move |store, _| {
+    let found = request.reach.with_store(move |store, _| {
         let matching = store
             .templates(kind)
             .filter(|(name, _)| patterns.split(',').any(|pattern| fits(pattern, name)));
@@ -178,7 +182,7 @@ pub(super) async fn get(
     request: &Request<'_>,
     kind: TemplateKind,
     patterns: Option<&str>,
-) -> Answer {
+) -> HandlerResult {
     request.reach.check_names(request.reach.scope, "*")?;
     request.flag("flat_settings");
     let mut found = find(request, kind, patterns.unwrap_or("*")).await?;
@@ -260,10 +264,10 @@ async fn rendered(request: &Request<'_>) -> Result<Value, SearchError> {
         .await
 }
 
-pub(super) async fn search(request: &Request<'_>) -> Answer {
+pub(super) async fn search(request: &Request<'_>) -> HandlerResult {
     search::run(request, rendered(request).await?).await
 }
 
-pub(super) async fn render(request: &Request<'_>) -> Answer {
+pub(super) async fn render(request: &Request<'_>) -> HandlerResult {
     Ok(json!({"template_output": rendered(request).await?}).into())
 }

@@ -238,7 +238,7 @@ impl Scripted {
         let version = found.as_ref().map(|(document, _)| document.version);
         if write
             .if_version
-            .is_some_and(|wanted| Some(wanted) != version)
+            .is_some_and(|expected| Some(expected) != version)
         {
             return Err(ErrorKind::Conflict.because(format!(
                 "[{id}]: version conflict, the document was changed or deleted"
@@ -301,7 +301,7 @@ async fn run_scripts(
         .map(|(index, _)| Ok((index.clone(), None)))
         .collect();
     let found = reach
-        .look(move |store, disk| {
+        .with_store(move |store, disk| {
             Ok(Vec::from_iter(
                 targets
                     .iter()
@@ -336,7 +336,7 @@ async fn apply_scripted(
             reach,
             pending
                 .iter()
-                .map(|place| updates[*place].clone())
+                .map(|position| updates[*position].clone())
                 .collect(),
         )
         .await
@@ -347,22 +347,22 @@ async fn apply_scripted(
                 .map(|_| Step::Done(Err(rejection.clone())))
                 .collect(),
         };
-        let (mut places, mut writes) = (Vec::new(), Vec::new());
-        for (place, step) in pending.drain(..).zip(steps) {
+        let (mut positions, mut writes) = (Vec::new(), Vec::new());
+        for (position, step) in pending.drain(..).zip(steps) {
             match step {
-                Step::Done(result) => results[place] = result,
+                Step::Done(result) => results[position] = result,
                 Step::Write(write) => {
-                    places.push(place);
+                    positions.push(position);
                     writes.push(write);
                 }
             }
         }
-        for (place, result) in places.into_iter().zip(reach.write_with(writes).await) {
+        for (position, result) in positions.into_iter().zip(reach.write_with(writes).await) {
             match result {
                 Err(SearchError::Index(error)) if error.kind == ErrorKind::Conflict => {
-                    pending.push(place)
+                    pending.push(position)
                 }
-                result => results[place] = result,
+                result => results[position] = result,
             }
         }
         if pending.is_empty() {

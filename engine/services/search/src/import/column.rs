@@ -59,7 +59,7 @@ impl Reading {
     fn suits(&self, kind: &str) -> bool {
         match self {
             Reading::Boolean => kind == "boolean",
-            Reading::Number(_) => kind == "double" || super::WHOLE.contains(&kind),
+            Reading::Number(_) => kind == "double" || super::INTEGER_TYPES.contains(&kind),
             Reading::Date { .. } => kind == "date",
         }
     }

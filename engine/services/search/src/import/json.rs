@@ -14,8 +14,8 @@ const MAX_PATHS: usize = 10_000;
 
 pub(super) fn read<'a>(text: &'a str, index: &str) -> Records<'a> {
     let named: BTreeSet<String> = records(text).filter_map(|(_, index)| index).collect();
-    let (mut warnings, wanted) = (Vec::new(), (named.len() > 1).then(|| index.to_owned()));
-    if wanted.is_some() {
+    let (mut warnings, selected) = (Vec::new(), (named.len() > 1).then(|| index.to_owned()));
+    if selected.is_some() {
         warnings.push(format!(
             "the file contains indexes {}; only the documents of {index} are imported",
             Vec::from_iter(named).join(", ")
@@ -32,15 +32,15 @@ pub(super) fn read<'a>(text: &'a str, index: &str) -> Records<'a> {
             "the file is indexed as one document; to index each item of [{name}] separately, save only that list"
         ));
     }
-    let taken = |wanted: Option<String>| {
+    let matching = |selected: Option<String>| {
         records(text)
-            .filter(move |(_, index)| wanted.is_none() || *index == wanted)
+            .filter(move |(_, index)| selected.is_none() || *index == selected)
             .map(|(record, _)| record)
     };
     Records {
-        mappings: mappings(taken(wanted.clone())),
+        mappings: mappings(matching(selected.clone())),
         doubts: warnings,
-        records: Box::new(taken(wanted)),
+        records: Box::new(matching(selected)),
     }
 }
 

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 /// The maximum file size, before and after decompression. Files are read into memory.
 pub const MAX_FILE_BYTES: u64 = 2 << 30;
 /// The integer field types.
-const WHOLE: [&str; 4] = ["long", "integer", "short", "byte"];
+const INTEGER_TYPES: [&str; 4] = ["long", "integer", "short", "byte"];
 
 /// The format of a file of documents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -148,16 +148,16 @@ impl Format {
         }
         read.mappings
             .retain(|name, _| !known.fields.contains_key(name));
-        let whole: Vec<String> = known
+        let integer_fields: Vec<String> = known
             .fields
             .iter()
-            .filter(|(_, kind)| WHOLE.contains(&kind.as_str()))
+            .filter(|(_, kind)| INTEGER_TYPES.contains(&kind.as_str()))
             .map(|(name, _)| name.clone())
             .collect();
         let checked = move |record: Record| Record {
             source: record
                 .source
-                .and_then(|source| without_fractions(source, &whole)),
+                .and_then(|source| without_fractions(source, &integer_fields)),
             ..record
         };
         Records {
@@ -168,9 +168,9 @@ impl Format {
 }
 
 /// Rejects a fraction in an integer field, which the index would truncate.
-fn without_fractions(source: String, whole: &[String]) -> Result<String, String> {
+fn without_fractions(source: String, integer_fields: &[String]) -> Result<String, String> {
     let is_cut = |value: &Scalar<'_>| {
-        whole.iter().any(|name| *name == value.path)
+        integer_fields.iter().any(|name| *name == value.path)
             && value
                 .json
                 .parse()
@@ -190,10 +190,10 @@ impl Record {
     pub fn identified(self, file: &str, field: Option<&str>) -> Result<(String, String), String> {
         let source = self.source?;
         let members = members(&source)?;
-        let value = |wanted: &str| {
+        let value = |field_name: &str| {
             let (path, json) = members
                 .iter()
-                .find(|(name, _)| name.eq_ignore_ascii_case(wanted))?
+                .find(|(name, _)| name.eq_ignore_ascii_case(field_name))?
                 .clone();
             // MongoDB writes `{"$oid": "..."}`.
             let json = source::members(json)

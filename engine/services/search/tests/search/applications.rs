@@ -21,12 +21,12 @@ fn status(node: &Engine, method: &str, path: &str, body: Value) -> u16 {
 }
 
 /// Returns Elasticsearch's score of a vector.
-fn score(similarity: &str, one: &[f64], other: &[f64]) -> f64 {
+fn score(similarity: &str, left: &[f64], other: &[f64]) -> f64 {
     let product =
-        |one: &[f64], other: &[f64]| one.iter().zip(other).map(|(a, b)| a * b).sum::<f64>();
-    match (similarity, product(one, other)) {
-        ("cosine", dot) => (1.0 + dot / (product(one, one) * product(other, other)).sqrt()) / 2.0,
-        ("l2_norm", dot) => 1.0 / (1.0 + product(one, one) + product(other, other) - 2.0 * dot),
+        |left: &[f64], other: &[f64]| left.iter().zip(other).map(|(a, b)| a * b).sum::<f64>();
+    match (similarity, product(left, other)) {
+        ("cosine", dot) => (1.0 + dot / (product(left, left) * product(other, other)).sqrt()) / 2.0,
+        ("l2_norm", dot) => 1.0 / (1.0 + product(left, left) + product(other, other) - 2.0 * dot),
         (_, dot) if dot < 0.0 => 1.0 / (1.0 - dot),
         (_, dot) => dot + 1.0,
     }
@@ -41,8 +41,8 @@ fn nearest_neighbours_are_exact_before_and_after_a_restart() {
     let (node, mut random) = (&mut nodes[0], Random::new());
     // One large coordinate makes the quantized others imprecise.
     let mut vector = || {
-        Vec::from_iter((0..19).map(|place| {
-            (random.below(2001) as f64 - 1000.0) / if place == 0 { 8.0 } else { 256.0 }
+        Vec::from_iter((0..19).map(|dimension| {
+            (random.below(2001) as f64 - 1000.0) / if dimension == 0 { 8.0 } else { 256.0 }
         }))
     };
     let (vectors, queries) = (
@@ -92,7 +92,7 @@ fn nearest_neighbours_are_exact_before_and_after_a_restart() {
                     .step_by(3)
                     .map(|id| (score(index, query, &vectors[id]), id)),
             );
-            expected.sort_by(|one, other| other.0.total_cmp(&one.0));
+            expected.sort_by(|left, other| other.0.total_cmp(&left.0));
             assert_eq!(
                 ids(&response),
                 Vec::from_iter(expected[..7].iter().map(|(_, id)| id.to_string())),
@@ -291,7 +291,7 @@ fn a_corrupt_file_affects_only_its_index() {
     }
     elastic(&node, "PUT", "other", "");
     elastic(&node, "DELETE", "other", "");
-    let files = files_under(&node.folder().join("groups/search"));
+    let files = files_under(&node.data_dir().join("groups/search"));
     let segments = files.iter().filter(|path| {
         path.file_name()
             .is_some_and(|name| name.to_string_lossy().starts_with("segment-"))
@@ -348,7 +348,7 @@ const LANGUAGES: [(&str, &str, &str); 7] = [
 ];
 
 #[test]
-fn words_are_found_as_people_type_them() {
+fn words_are_found_as_users_type_them() {
     let Some(node) = Engine::start("search-languages") else {
         return;
     };

@@ -59,14 +59,14 @@ fn has_shape(ours: &Value, recorded: &Value) -> bool {
                 && ours
                     .iter()
                     .zip(recorded)
-                    .all(|(one, other)| has_shape(one, other))
+                    .all(|(left, other)| has_shape(left, other))
         }
         _ => std::mem::discriminant(ours) == std::mem::discriminant(recorded),
     }
 }
 
 #[test]
-fn recorded_calls_have_answers_of_the_same_shape() {
+fn recorded_calls_have_responses_of_the_same_shape() {
     let (Some(file), Some(node)) = (
         public("elasticsearch/calls.json"),
         Engine::start("search-calls"),
@@ -74,13 +74,13 @@ fn recorded_calls_have_answers_of_the_same_shape() {
         return;
     };
     let mut scroll = String::new();
-    for one in items(
+    for recorded in items(
         &std::fs::read_to_string(file)
             .expect("a file")
             .parse()
             .expect("JSON"),
     ) {
-        let (request, response) = (&one["request"], &one["response"]);
+        let (request, response) = (&recorded["request"], &recorded["response"]);
         let body = request
             .get("body")
             .map(|body| body.as_str().map_or(body.to_string(), str::to_owned))
@@ -88,17 +88,17 @@ fn recorded_calls_have_answers_of_the_same_shape() {
         // The server of the recording has ignored this parameter.
         let target = format!("/elasticsearch{}", text(&request["target"]))
             .replace("filter_path", "preference");
-        let (status, answer) = call(
+        let (status, actual) = call(
             &node,
             text(&request["method"]),
             &target,
             &body.replace("c2Nyb2xs", &scroll),
         );
-        let is_same_error = answer["error"]["type"] == response["body"]["error"]["type"];
+        let is_same_error = actual["error"]["type"] == response["body"]["error"]["type"];
         assert!(
-            response["status"] == status && is_same_error && has_shape(&answer, &response["body"]),
-            "{one}\n{answer}"
+            response["status"] == status && is_same_error && has_shape(&actual, &response["body"]),
+            "{recorded}\n{actual}"
         );
-        scroll = answer["_scroll_id"].as_str().map_or(scroll, str::to_owned);
+        scroll = actual["_scroll_id"].as_str().map_or(scroll, str::to_owned);
     }
 }

@@ -14,13 +14,15 @@ fn all_nodes_give_the_same_pages_after_crashes_and_a_lost_disk() {
         ]
     };
     let Some(mut nodes) = Engine::cluster_with("search-cluster", 3, |node| {
-        settings(node).map(|one| format!("--set={one}")).into()
+        settings(node)
+            .map(|setting| format!("--set={setting}"))
+            .into()
     }) else {
         return;
     };
     assert_eq!(nodes[0].out(&["search", "list"]), "");
     assert!(
-        !nodes[0].folder().join("groups/search").exists(),
+        !nodes[0].data_dir().join("groups/search").exists(),
         "a read has founded the group"
     );
     nodes[1].out(&["search", "create", "notes"]);
@@ -71,7 +73,7 @@ fn all_nodes_give_the_same_pages_after_crashes_and_a_lost_disk() {
 }
 
 #[test]
-fn a_recovery_tells_how_far_the_log_of_search_goes() {
+fn a_recovery_reports_how_far_the_log_of_search_goes() {
     let Some(mut node) = Engine::start("search-recover") else {
         return;
     };
@@ -82,12 +84,12 @@ fn a_recovery_tells_how_far_the_log_of_search_goes() {
     );
     let output = recover
         .args(["cluster", "recover", "--data"])
-        .arg(node.folder())
+        .arg(node.data_dir())
         .output()
         .expect("it runs");
-    let told = String::from_utf8_lossy(&output.stderr);
-    let entry = told
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    let entry = stderr
         .split_once("`search`")
         .and_then(|(_, rest)| rest.split(' ').find_map(|word| word.parse::<u64>().ok()));
-    assert!(entry >= Some(30), "{told}");
+    assert!(entry >= Some(30), "{stderr}");
 }

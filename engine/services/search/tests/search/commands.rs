@@ -21,21 +21,27 @@ fn files_are_indexed_searched_and_exported() {
     ) else {
         return;
     };
-    let folder = node.folder().join("files").display().to_string();
-    fs::create_dir(&folder).expect("a folder");
+    let directory = node.data_dir().join("files").display().to_string();
+    fs::create_dir(&directory).expect("a folder");
     for (name, content) in [
         ("books.csv", BOOKS),
         ("page.html", "<title>Boats</title><p>On the river"),
         ("logo.png", "\0"),
         (".hidden", "river"),
     ] {
-        fs::write(format!("{folder}/{name}"), content).expect("a file");
+        fs::write(format!("{directory}/{name}"), content).expect("a file");
     }
-    let (code, told) =
-        node.refused(&["search", "index", "books", &folder, "--language", "english"]);
+    let (code, stderr) = node.run_failing(&[
+        "search",
+        "index",
+        "books",
+        &directory,
+        "--language",
+        "english",
+    ]);
     assert!(
-        code == Some(1) && told.contains("books.csv, line 4: the row has 5 cells"),
-        "{told}"
+        code == Some(1) && stderr.contains("books.csv, line 4: the row has 5 cells"),
+        "{stderr}"
     );
 
     let first = query(
@@ -87,15 +93,15 @@ fn files_are_indexed_searched_and_exported() {
         "go climbing\n"
     );
     assert!(
-        node.refused(&["search", "query", "books", "titel:x"])
+        node.run_failing(&["search", "query", "books", "titel:x"])
             .1
             .contains("did you mean [title]?")
     );
 
-    check_exports(&node, &other, &folder);
+    check_exports(&node, &other, &directory);
 }
 
-fn check_exports(node: &Engine, other: &Engine, folder: &str) {
+fn check_exports(node: &Engine, other: &Engine, directory: &str) {
     let export = [
         "search",
         "export",
@@ -106,9 +112,9 @@ fn check_exports(node: &Engine, other: &Engine, folder: &str) {
         query(other, &["rivers"])["hits"],
         query(node, &["rivers"])["hits"]
     );
-    assert!(node.refused(&export).1.contains("already exists"));
+    assert!(node.run_failing(&export).1.contains("already exists"));
 
-    let file = format!("{folder}/all.ndjson");
+    let file = format!("{directory}/all.ndjson");
     node.out(&["search", "export", &file]);
     other.out(&["search", "drop", "books"]);
     elastic(
@@ -142,13 +148,13 @@ fn the_commands_of_the_manual_work() {
     );
     let output = std::process::Command::new("bash")
         .args(["-ec", &script])
-        .current_dir(node.folder())
+        .current_dir(node.data_dir())
         .output()
         .expect("there is bash");
-    let told = String::from_utf8_lossy(&output.stdout);
+    let stdout = String::from_utf8_lossy(&output.stdout);
     assert!(
-        told.contains("title: Loud *rivers*\nyear: 2001 (1)")
-            && told.contains(r#""created":1,"replaced":0,"deleted":1"#),
+        stdout.contains("title: Loud *rivers*\nyear: 2001 (1)")
+            && stdout.contains(r#""created":1,"replaced":0,"deleted":1"#),
         "{output:?}"
     );
     elastic(&node, "PUT", "places", blocks[5].trim_start_matches("json"));

@@ -20,7 +20,7 @@ const AGGREGATIONS: &str = r#"
 ["b"] {"terms": {"field": "h", "shard_min_doc_count": 2}}
 "#;
 
-fn each(list: &Value, member: &str) -> Value {
+fn pluck(list: &Value, member: &str) -> Value {
     items(list)
         .iter()
         .map(|item| item[member].clone())
@@ -59,7 +59,7 @@ fn aggregations_take_scripts_and_sort_objects_keep_their_order() {
         let result = &response["aggregations"]["a"];
         let actual = result
             .get("buckets")
-            .map_or(result["value"].clone(), |buckets| each(buckets, "key"));
+            .map_or(result["value"].clone(), |buckets| pluck(buckets, "key"));
         assert_eq!(actual.to_string(), expected, "{line}");
     }
 
@@ -68,7 +68,7 @@ fn aggregations_take_scripts_and_sort_objects_keep_their_order() {
 "#;
     let response = elastic(&node, "POST", "_msearch?ignore_throttled=false", searches);
     assert_eq!(
-        each(&response["responses"][0]["hits"]["hits"], "_id"),
+        pluck(&response["responses"][0]["hits"]["hits"], "_id"),
         json!(["1", "3", "2"])
     );
 }
@@ -109,7 +109,7 @@ fn dates_may_omit_optional_sections() {
         "2025-01-01 10:00:05.120Z",
     ];
     assert_eq!(
-        each(&response["hits"]["hits"], "fields"),
+        pluck(&response["hits"]["hits"], "fields"),
         json!(printed.map(|date| json!({"f": [date]})))
     );
 }
@@ -175,7 +175,7 @@ fn a_data_stream_only_grows_and_survives_a_restart() {
     assert_eq!(elastic(&node, "GET", "*,-logs-a/_count", "")["count"], 0);
     assert_eq!(elastic(&node, "GET", "_alias/*", ""), json!({}));
     let streams = elastic(&node, "GET", "_data_stream", "");
-    assert_eq!(each(&streams["data_streams"], "generation"), json!([2]));
+    assert_eq!(pluck(&streams["data_streams"], "generation"), json!([2]));
 
     let all = json!({"query": {"match_all": {}}});
     assert_eq!(

@@ -119,7 +119,7 @@ fn nothing_is_misread_in_silence() {
 
 #[test]
 fn any_text_gives_documents_or_lines() {
-    let pieces = [
+    let fragments = [
         ",",
         ";",
         "\n",
@@ -144,13 +144,13 @@ fn any_text_gives_documents_or_lines() {
     ];
     let mut random = Random::new();
     for _ in 0..5000 {
-        let text = random.text(&pieces, 16);
+        let text = random.text(&fragments, 16);
         let lines = text.split(['\n', '\r']).count() as u64;
         let all = read(random.pick(&["a.csv", "a.json", "a.html"]), text.as_bytes());
         assert!(
             crate::items(&all)
                 .iter()
-                .all(|one| one.is_object() || one.as_u64() <= Some(lines)),
+                .all(|item| item.is_object() || item.as_u64() <= Some(lines)),
             "{text:?}"
         );
     }

@@ -19,7 +19,7 @@ use std::{
 /// The files of Debian's `liblucene8-java`.
 const JARS: [&str; 3] = ["core", "queryparser", "analyzers-common"];
 
-fn ask_lucene(requests: impl Iterator<Item = String>) -> Option<Vec<String>> {
+fn query_lucene(requests: impl Iterator<Item = String>) -> Option<Vec<String>> {
     if holdfast_fixtures::left_out() {
         return None;
     }
@@ -64,23 +64,29 @@ fn ask_lucene(requests: impl Iterator<Item = String>) -> Option<Vec<String>> {
 
 /// Compares our answer to each request with Lucene's.
 fn compare(cases: Vec<(String, String)>) {
-    let Some(theirs) = ask_lucene(cases.iter().map(|(request, _)| request.clone())) else {
+    let Some(theirs) = query_lucene(cases.iter().map(|(request, _)| request.clone())) else {
         return;
     };
-    let mut wrong: Vec<String> = cases
+    let mut mismatches: Vec<String> = cases
         .iter()
         .zip(&theirs)
         .filter(|((_, ours), theirs)| ours != *theirs)
         .map(|case| format!("{case:?}"))
         .collect();
-    wrong.sort_by_key(String::len);
+    mismatches.sort_by_key(String::len);
     assert!(
-        wrong.is_empty(),
+        mismatches.is_empty(),
         "{} differ (request, ours, Lucene's):\n{}",
-        wrong.len(),
-        wrong[..wrong.len().min(25)].join("\n")
+        mismatches.len(),
+        mismatches[..mismatches.len().min(25)].join("\n")
     );
-    assert!(theirs.iter().filter(|answer| *answer != "refused").count() > cases.len() / 3);
+    assert!(
+        theirs
+            .iter()
+            .filter(|response| *response != "refused")
+            .count()
+            > cases.len() / 3
+    );
 }
 
 #[test]
@@ -153,14 +159,14 @@ fn random_queries_print_as_lucene_prints_them() {
 
 #[test]
 fn random_regular_expressions_match_as_in_lucene() {
-    let pieces: Vec<&str> = r#"a a b 1 é . . * * + ? | | & ~ ( ) (ab) (a|1) [a-b] [^a] [ ] {2} {1,2} {1,} @ "a." \. <1-12> <08-11> <0-9>"#.split(' ').collect();
+    let fragments: Vec<&str> = r#"a a b 1 é . . * * + ? | | & ~ ( ) (ab) (a|1) [a-b] [^a] [ ] {2} {1,2} {1,} @ "a." \. <1-12> <08-11> <0-9>"#.split(' ').collect();
     let terms = [
         "", "a", "b", "aa", "ab", "ba", "abab", "a1", "a.", "é", "aé", "0", "1", "01", "09", "11",
         "12", "13", "011",
     ];
     let mut random = Random::new();
     let case = |_| {
-        let text = random.text(&pieces, 6);
+        let text = random.text(&fragments, 6);
         let matching = |mut pattern: Pattern| {
             format!(
                 "[{}]",
@@ -210,7 +216,7 @@ fn the_recorded_examples_print_as_in_lucene() {
         match example["parsed"].as_str() {
             Some(parsed) => assert_eq!(node.out(&command), format!("{parsed}\n")),
             None => assert!(
-                matches!(node.refused(&command), (Some(1), told) if told.contains("at position"))
+                matches!(node.run_failing(&command), (Some(1), stderr) if stderr.contains("at position"))
             ),
         }
     }
@@ -231,7 +237,7 @@ fn cranfield() -> Option<(Vec<String>, Vec<Value>)> {
     Some((
         read("documents.jsonl.gz")?
             .iter()
-            .map(|one| format!("{} {}", text(&one["title"]), text(&one["text"])))
+            .map(|document| format!("{} {}", text(&document["title"]), text(&document["text"])))
             .collect(),
         read("queries.jsonl")?,
     ))
@@ -266,8 +272,8 @@ fn scores_are_those_of_lucene_whatever_was_deleted() {
         queries.extend((c.len() > 5).then(|| format!("{c}~1")));
     }
     let added = documents.iter().map(|text| format!("add\x01{text}"));
-    let Some(answers) =
-        ask_lucene(added.chain(queries.iter().map(|query| format!("search\x01{query}"))))
+    let Some(responses) =
+        query_lucene(added.chain(queries.iter().map(|query| format!("search\x01{query}"))))
     else {
         return;
     };
@@ -284,9 +290,9 @@ fn scores_are_those_of_lucene_whatever_was_deleted() {
         );
         elastic(&node, "GET", "cranfield/_count", "");
     }
-    let mut wrong = Vec::new();
-    for (query, answer) in queries.iter().zip(&answers[documents.len()..]) {
-        let (total, theirs): (u64, Vec<(u64, f64)>) = serde_json::from_str(answer).expect("hits");
+    let mut mismatches = Vec::new();
+    for (query, response) in queries.iter().zip(&responses[documents.len()..]) {
+        let (total, theirs): (u64, Vec<(u64, f64)>) = serde_json::from_str(response).expect("hits");
         let search = json!({"query": {"query_string": {"query": query, "default_field": "text"}}, "track_total_hits": true, "_source": false});
         let ours = &elastic(&node, "POST", "cranfield/_search", search)["hits"];
         let agrees = |(hit, (id, score)): (&Value, &(u64, f64))| {
@@ -301,15 +307,15 @@ fn scores_are_those_of_lucene_whatever_was_deleted() {
                 .count()
                 != theirs.len()
         {
-            wrong.push(format!("{query}: {answer}, and here {ours}"));
+            mismatches.push(format!("{query}: {response}, and here {ours}"));
         }
     }
     assert!(
-        wrong.is_empty(),
+        mismatches.is_empty(),
         "{} of {} differ:\n{}",
-        wrong.len(),
+        mismatches.len(),
         queries.len(),
-        wrong.join("\n")
+        mismatches.join("\n")
     );
 }
 
@@ -353,7 +359,7 @@ fn cranfield_is_ranked_well() {
         what when where which whom whose why".split(' ').collect();
     let settings = json!({"analysis": {"analyzer": {"questions": {"type": "english", "stopwords": stop_words}}}});
     let mut missed = Vec::new();
-    for (analyzer, least) in [
+    for (analyzer, min) in [
         // The collection's own P@10 is 0.2319, which is one hit more in all questions together.
         ("standard", [0.2835, 0.3672, 0.23]),
         // With Lucene's stop words.
@@ -382,16 +388,12 @@ fn cranfield_is_ranked_well() {
         };
         let rated: Vec<[f64; 3]> = questions.iter().map(rate).collect();
         let means = [0, 1, 2].map(|measure| {
-            (rated.iter().map(|one| one[measure]).sum::<f64>() / rated.len() as f64 * 1e4).round()
+            (rated.iter().map(|scores| scores[measure]).sum::<f64>() / rated.len() as f64 * 1e4)
+                .round()
                 / 1e4
         });
         println!("{analyzer}: MAP, nDCG@10, P@10: {means:?}");
-        missed.extend(
-            means
-                .into_iter()
-                .zip(least)
-                .filter(|(mean, least)| mean < least),
-        );
+        missed.extend(means.into_iter().zip(min).filter(|(mean, min)| mean < min));
     }
     assert_eq!(missed, []);
 }

@@ -32,7 +32,7 @@ use std::{
 
 /// Sends a request. Returns the status, and the body if it is JSON.
 fn call(node: &Engine, method: &str, target: &str, body: &str) -> (u16, Value) {
-    let (mut stream, mut answer) = (
+    let (mut stream, mut response) = (
         TcpStream::connect(("127.0.0.1", node.port)).expect("the node runs"),
         String::new(),
     );
@@ -47,8 +47,8 @@ fn call(node: &Engine, method: &str, target: &str, body: &str) -> (u16, Value) {
             .as_bytes(),
         )
         .expect("it listens");
-    let _ = stream.read_to_string(&mut answer);
-    let (head, json) = answer
+    let _ = stream.read_to_string(&mut response);
+    let (head, json) = response
         .split_once("\r\n\r\n")
         .unwrap_or_else(|| panic!("no answer to {method} {target} {body}"));
     (
@@ -59,17 +59,17 @@ fn call(node: &Engine, method: &str, target: &str, body: &str) -> (u16, Value) {
 
 /// Sends a request of Elasticsearch's API, which must succeed.
 fn elastic(node: &Engine, method: &str, path: &str, body: impl ToString) -> Value {
-    let (status, answer) = call(
+    let (status, response) = call(
         node,
         method,
         &format!("/elasticsearch/{path}"),
         &body.to_string(),
     );
     assert!(
-        status < 300 && answer["errors"] != true,
-        "{method} {path}: {answer}"
+        status < 300 && response["errors"] != true,
+        "{method} {path}: {response}"
     );
-    answer
+    response
 }
 
 fn put_all(node: &Engine, index: &str, documents: impl IntoIterator<Item = (u64, Value)>) {
@@ -111,8 +111,10 @@ impl Random {
         choices[self.below(choices.len())].clone()
     }
 
-    /// Joins up to `most` pieces.
-    fn text(&mut self, pieces: &[&str], most: usize) -> String {
-        (0..=self.below(most)).map(|_| self.pick(pieces)).collect()
+    /// Joins up to `max` pieces.
+    fn text(&mut self, fragments: &[&str], max: usize) -> String {
+        (0..=self.below(max))
+            .map(|_| self.pick(fragments))
+            .collect()
     }
 }

@@ -10,8 +10,8 @@ fn spoilt(value: &Value, odd: &[Value], random: &mut Random) -> Value {
     match &mut value {
         _ if random.below(12) == 0 => return random.pick(odd),
         Value::Array(items) if !items.is_empty() => {
-            let place = random.below(items.len());
-            items[place] = spoilt(&items[place], odd, random);
+            let index = random.below(items.len());
+            items[index] = spoilt(&items[index], odd, random);
         }
         Value::Object(members) if !members.is_empty() => {
             let name = random.pick(&members.keys().cloned().collect::<Vec<_>>());
@@ -30,7 +30,7 @@ fn spoilt(value: &Value, odd: &[Value], random: &mut Random) -> Value {
 }
 
 #[test]
-fn odd_requests_are_answered_or_refused() {
+fn odd_requests_are_served_or_rejected() {
     let Some(mut node) = Engine::start("search-odd") else {
         return;
     };
@@ -48,21 +48,21 @@ fn odd_requests_are_answered_or_refused() {
     searches
         .iter()
         .for_each(|search| drop(elastic(&node, "POST", "good/_search", search)));
-    let mut taken = 0;
+    let mut accepted = 0;
     for round in 0..150 {
         let mut send = |method, path: &str, good: &Value| {
             let body = spoilt(good, items(&samples["odd"]), &mut random).to_string();
-            let (status, answer) = call(
+            let (status, response) = call(
                 &node,
                 method,
                 &format!("/elasticsearch/odd-{round}{path}"),
                 &body,
             );
             assert!(
-                status < 500 && answer.is_object(),
-                "{path} {body}: {answer}"
+                status < 500 && response.is_object(),
+                "{path} {body}: {response}"
             );
-            taken += u32::from(status < 300);
+            accepted += u32::from(status < 300);
         };
         (0..4).for_each(|_| send("PUT", "", definition));
         (0..6).for_each(|_| send("POST", "/_doc", document));
@@ -71,7 +71,7 @@ fn odd_requests_are_answered_or_refused() {
             .iter()
             .for_each(|search| send("POST", ",good/_search", search));
     }
-    assert!(taken > 500, "{taken}");
+    assert!(accepted > 500, "{accepted}");
     // That saves all definitions, and the next start reads them.
     node.out(&["search", "drop", "good"]);
     let before = node.out(&["search", "list", "--json"]);
@@ -80,7 +80,7 @@ fn odd_requests_are_answered_or_refused() {
 }
 
 #[test]
-fn random_scripts_and_templates_are_answered_or_rejected() {
+fn random_scripts_and_templates_are_served_or_rejected() {
     const SCRIPT: &str = "doc['n'].value doc['k'] params.p params ctx . ( ) [ ] ? : ; , 'é 0 -1 9223372036854775807 1e308 / % * - ! == && = += ++ if { } \
         def x for while in -> ?. new ArrayList .removeIf( return null .size() .substring( .get( Math.abs( (int) 'é日'";
     const TEMPLATE: &str = r#"{{ }} {{{ }}} {{#p}} {{/p}} {{^p}} {{.}} {{p.0}} {{#toJson}}p{{/toJson}} {{#join}} {{/join}} {{= é " 1 , [ ]"#;
@@ -89,7 +89,8 @@ fn random_scripts_and_templates_are_answered_or_rejected() {
     };
     elastic(&node, "POST", "t/_doc", r#"{"n": 0}"#);
     let (mut random, mut accepted) = (Random::new(), 0);
-    let [script, template] = [SCRIPT, TEMPLATE].map(|pieces| Vec::from_iter(pieces.split(' ')));
+    let [script, template] =
+        [SCRIPT, TEMPLATE].map(|fragments| Vec::from_iter(fragments.split(' ')));
     for _ in 0..1000 {
         let params = json!({"p": [1, "\"é"]});
         let search = json!({"script_fields": {"s": {"script": {"source": random.text(&script, 6), "params": params}}}});

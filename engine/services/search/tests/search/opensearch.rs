@@ -19,13 +19,13 @@ fn difference(expected: &Value, actual: &Value, path: &str) -> Option<String> {
         }
         (Value::Array(items), Value::Array(others)) if items.len() == others.len() => {
             let mut pairs = items.iter().zip(others).enumerate();
-            return pairs.find_map(|(place, (item, other))| {
-                difference(item, other, &format!("{path}/{place}"))
+            return pairs.find_map(|(index, (item, other))| {
+                difference(item, other, &format!("{path}/{index}"))
             });
         }
-        (Value::Number(one), Value::Number(other)) if one.is_f64() || other.is_f64() => {
-            let (one, other) = (one.as_f64()?, other.as_f64()?);
-            (one - other).abs() <= 1e-5 * one.abs().max(0.1)
+        (Value::Number(left), Value::Number(other)) if left.is_f64() || other.is_f64() => {
+            let (left, other) = (left.as_f64()?, other.as_f64()?);
+            (left - other).abs() <= 1e-5 * left.abs().max(0.1)
         }
         _ => expected == actual,
     };

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use std::{collections::BTreeMap, fs};
 
 /// Characters that change their length in lower case, combine, end a line, or mean something in JSON, HTML or a query.
-const PIECES: [&str; 28] = [
+const FRAGMENTS: [&str; 28] = [
     "a",
     "Word",
     " ",
@@ -45,8 +45,8 @@ type Documents = BTreeMap<String, Value>;
 fn document(random: &mut Random) -> Value {
     let body = format!(
         "{} needle {}",
-        random.text(&PIECES, 12),
-        random.text(&PIECES, 12)
+        random.text(&FRAGMENTS, 12),
+        random.text(&FRAGMENTS, 12)
     );
     let name = format!(
         "x{}",
@@ -54,9 +54,9 @@ fn document(random: &mut Random) -> Value {
     );
     json!({
         "text": body,
-        "key": random.text(&PIECES, 2),
+        "key": random.text(&FRAGMENTS, 2),
         "number": random.pick(&[0, -1, i64::MAX, i64::MIN]),
-        "extra": {name: [random.text(&PIECES, 3), null]},
+        "extra": {name: [random.text(&FRAGMENTS, 3), null]},
     })
 }
 
@@ -118,7 +118,7 @@ fn write(node: &Engine, path: usize, id: &str, source: &str) {
             assert_eq!(status, 200, "{response}");
         }
         _ => {
-            let file = node.folder().join("one.ndjson").display().to_string();
+            let file = node.data_dir().join("one.ndjson").display().to_string();
             fs::write(&file, format!("{action}\n{source}\n")).expect("a file");
             node.out(&["search", "index", "odd", &file]);
         }
@@ -220,7 +220,7 @@ fn check_aggregations(node: &Engine, written: &Documents) {
 }
 
 fn check_export(node: &Engine, written: &Documents) {
-    let file = node.folder().join("all.ndjson").display().to_string();
+    let file = node.data_dir().join("all.ndjson").display().to_string();
     node.out(&["search", "export", &file, "--index", "odd"]);
     let content = fs::read_to_string(file).expect("the export");
     let lines: Vec<Value> = content
@@ -251,7 +251,7 @@ fn what_any_path_writes_every_path_reads() {
     let mut random = Random::new();
     let mut written = Documents::new();
     for number in 0..6 * WRITE_PATHS {
-        let id = format!("{number}-{}", random.text(&PIECES, 3));
+        let id = format!("{number}-{}", random.text(&FRAGMENTS, 3));
         let document = document(&mut random);
         let source = document.to_string();
         write(

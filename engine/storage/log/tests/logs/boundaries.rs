@@ -28,23 +28,23 @@ fn comes_back(length: usize, options: Options) {
         (log, records)
     };
     let (mut log, _) = open(&mut disk);
-    let mut kept = Vec::new();
+    let mut appended = Vec::new();
     for length in [9, length, 9] {
-        append(&mut log, &mut kept, length);
+        append(&mut log, &mut appended, length);
         log.sync(&mut disk).unwrap();
     }
     disk.kill();
     // The first start copies what is not known to be durable; the second reads the copy.
     for _ in 0..2 {
         let (log, records) = open(&mut disk);
-        assert!(records == kept, "a start after {length} bytes");
+        assert!(records == appended, "a start after {length} bytes");
         for position in 1..=3 {
             let mut read = Vec::new();
             let next = log.read_from(&mut disk, position, u64::MAX, &mut |record| {
                 read.push((record.position, record.kind, record.payload.to_vec()));
             });
             assert_eq!(next.unwrap(), 4);
-            assert!(read == kept[position as usize - 1..], "{length} bytes");
+            assert!(read == appended[position as usize - 1..], "{length} bytes");
         }
         disk.kill();
     }
@@ -63,7 +63,7 @@ fn records_around_every_boundary_come_back() {
 }
 
 #[test]
-fn small_segments_are_read_in_small_pieces() {
+fn small_segments_are_read_in_small_chunks() {
     for length in (8..2_200).step_by(7) {
         comes_back(
             length,

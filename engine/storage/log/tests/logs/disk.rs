@@ -212,8 +212,8 @@ fn set(names: &mut BTreeMap<PathBuf, usize>, path: &Path, node: Option<usize>) {
 
 impl Disk for CrashDisk {
     fn open(&mut self, path: &Path, mode: OpenMode) -> io::Result<FileId> {
-        let there = self.names.get(path).copied();
-        let node = match (there, mode) {
+        let existing = self.names.get(path).copied();
+        let node = match (existing, mode) {
             (Some(_), OpenMode::CreateNew) => return Err(io::ErrorKind::AlreadyExists.into()),
             (Some(node), _) => node,
             (None, OpenMode::Read | OpenMode::Write) => {

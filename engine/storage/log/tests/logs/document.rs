@@ -30,13 +30,13 @@ fn the_drawing_shows_real_bytes() {
     let bytes = disk.bytes(&directory().join("000000000000002a.log"));
     assert_eq!(bytes.len(), 1536);
     let readme = include_str!("../../README.md");
-    for (what, range) in [
+    for (label, range) in [
         ("segment header", 0..64),
         ("first batch", 512..560),
         ("second batch", 1024..1104),
     ] {
         let dump = hex_dump(&bytes[range.clone()]);
-        assert!(readme.contains(&dump), "{what}, {range:?}:\n{dump}");
+        assert!(readme.contains(&dump), "{label}, {range:?}:\n{dump}");
     }
     assert!(bytes[64..512].iter().all(|byte| *byte == 0));
     assert!(bytes[560..1024].iter().all(|byte| *byte == 0));

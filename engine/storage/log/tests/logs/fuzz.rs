@@ -73,7 +73,7 @@ proptest! {
     ) {
         let mut disk = template();
         let path = directory().join(format!("{name:016x}.log"));
-        let old = disk.files().iter().any(|(there, _)| *there == path).then(|| disk.bytes(&path));
+        let old = disk.files().iter().any(|(existing, _)| *existing == path).then(|| disk.bytes(&path));
         let mut new = bytes;
         if let (true, Some(old)) = (keeps_header, old) {
             new.splice(0..0, old[..64].iter().copied());

@@ -1,11 +1,11 @@
 //! The log and the register against a disk that loses power, lies and rots.
 
 mod boundaries;
-mod damage;
+mod corruption;
 mod disk;
 mod document;
 mod fuzz;
-mod life;
+mod lifecycle;
 mod model;
 mod preallocation;
 mod register;
@@ -18,7 +18,7 @@ use std::path::Path;
 const IDENTITY: u64 = 0x5eed_cafe;
 
 /// A record as tests keep it.
-type Kept = (u64, u8, Vec<u8>);
+type OwnedRecord = (u64, u8, Vec<u8>);
 
 fn directory() -> &'static Path {
     Path::new("data/log")
@@ -34,7 +34,10 @@ fn options(segment_bytes: u64, mutant: Option<Mutant>) -> Options {
 }
 
 /// Opens with first position 1 and no hint.
-fn open(disk: &mut CrashDisk, options: Options) -> Result<(Log, Recovery, Vec<Kept>), LogError> {
+fn open(
+    disk: &mut CrashDisk,
+    options: Options,
+) -> Result<(Log, Recovery, Vec<OwnedRecord>), LogError> {
     open_knowing(disk, options, 0)
 }
 
@@ -42,7 +45,7 @@ fn open_knowing(
     disk: &mut CrashDisk,
     options: Options,
     known_durable: u64,
-) -> Result<(Log, Recovery, Vec<Kept>), LogError> {
+) -> Result<(Log, Recovery, Vec<OwnedRecord>), LogError> {
     let mut records = Vec::new();
     let (log, recovery) = Log::open(
         disk,
@@ -69,10 +72,10 @@ fn payload(number: u64, length: usize) -> Vec<u8> {
 }
 
 /// Appends a record and keeps it.
-fn append(log: &mut Log, kept: &mut Vec<Kept>, length: usize) {
+fn append(log: &mut Log, appended: &mut Vec<OwnedRecord>, length: usize) {
     let position = log.next();
     let bytes = payload(position, length);
     let (head, tail) = bytes.split_at(3);
     assert_eq!(log.append(9, &[head, tail]).unwrap(), position);
-    kept.push((position, 9, bytes));
+    appended.push((position, 9, bytes));
 }

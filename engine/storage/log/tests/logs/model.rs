@@ -1,7 +1,7 @@
 //! Random lives of a log, with power cuts, kills and failing syncs anywhere, against a model.
 
 use crate::{
-    Kept,
+    OwnedRecord,
     disk::{CrashDisk, Cut, Rng},
     open_knowing, options, payload,
 };
@@ -11,7 +11,7 @@ use holdfast_log::{Log, LogError, Mutant};
 #[derive(Clone, Debug)]
 struct Model {
     first: u64,
-    records: Vec<Kept>,
+    records: Vec<OwnedRecord>,
     /// Records from here on may be lost in a power cut.
     durable: usize,
 }
@@ -31,8 +31,8 @@ impl Model {
     }
 
     /// Whether this is what may be found after a crash.
-    fn allows(&self, first: u64, records: &[Kept], may_drop_first: bool) -> bool {
-        let mine: Vec<Kept> = if may_drop_first && first >= self.first {
+    fn allows(&self, first: u64, records: &[OwnedRecord], may_drop_first: bool) -> bool {
+        let mine: Vec<OwnedRecord> = if may_drop_first && first >= self.first {
             self.records
                 .iter()
                 .filter(|r| r.0 >= first)
@@ -48,7 +48,7 @@ impl Model {
     }
 }
 
-struct Life {
+struct Harness {
     rng: Rng,
     disk: CrashDisk,
     log: Log,
@@ -64,13 +64,13 @@ struct Life {
     torn: u32,
 }
 
-impl Life {
+impl Harness {
     fn new(seed: u64, mutant: Option<Mutant>) -> Self {
         let mut rng = Rng(seed);
         let mut disk = CrashDisk::default();
         let segment_bytes = [600, 1500, 5000][rng.below(3) as usize];
         let (log, ..) = open_knowing(&mut disk, options(segment_bytes, mutant), 0).unwrap();
-        Life {
+        Harness {
             rng,
             disk,
             log,
@@ -116,7 +116,7 @@ impl Life {
             };
             if crash {
                 self.crash()
-                    .map_err(|what| format!("step {step}: {what}"))?;
+                    .map_err(|error| format!("step {step}: {error}"))?;
             }
         }
         Ok(())
@@ -214,7 +214,7 @@ impl Life {
                 Ok((log, recovery, records)) => {
                     self.torn += u32::from(recovery.torn.is_some());
                     self.log = log;
-                    return self.judge(records);
+                    return self.check_recovered(records);
                 }
                 Err(
                     LogError::Io { .. }
@@ -232,7 +232,7 @@ impl Life {
         }
     }
 
-    fn judge(&mut self, records: Vec<Kept>) -> Result<(), String> {
+    fn check_recovered(&mut self, records: Vec<OwnedRecord>) -> Result<(), String> {
         let first = self.log.first();
         let allowed = self.model.allows(first, &records, self.may_drop_first)
             || self
@@ -263,11 +263,12 @@ impl Life {
 fn random_lives_follow_the_model() {
     let (mut crashes, mut torn) = (0, 0);
     for seed in 0..1500 {
-        let mut life = Life::new(seed, None);
-        life.run(300)
-            .unwrap_or_else(|what| panic!("seed {seed}: {what}"));
-        crashes += life.crashes;
-        torn += life.torn;
+        let mut harness = Harness::new(seed, None);
+        harness
+            .run(300)
+            .unwrap_or_else(|error| panic!("seed {seed}: {error}"));
+        crashes += harness.crashes;
+        torn += harness.torn;
     }
     assert!(crashes > 10_000 && torn > 1000, "{crashes} {torn}");
 }
@@ -279,7 +280,7 @@ fn the_model_finds_planted_bugs() {
         Mutant::KeepTornTail,
         Mutant::ZeroRecordValid,
     ] {
-        let found = (0..50).any(|seed| Life::new(seed, Some(mutant)).run(300).is_err());
+        let found = (0..50).any(|seed| Harness::new(seed, Some(mutant)).run(300).is_err());
         assert!(found, "{mutant:?}");
     }
 }

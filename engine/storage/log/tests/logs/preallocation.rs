@@ -1,7 +1,7 @@
 //! The zeros that small writes put ahead of the log's end.
 
 use crate::{
-    Kept, append, directory,
+    OwnedRecord, append, directory,
     disk::{CrashDisk, Cut, Rng},
     open, options,
 };
@@ -11,22 +11,23 @@ const SEGMENT_BYTES: u64 = 256 << 10;
 
 fn segment_lengths(disk: &CrashDisk) -> Vec<usize> {
     let files = disk.files().into_iter();
-    let segments = files.filter(|(path, _)| path.extension().is_some_and(|it| it == "log"));
+    let segments =
+        files.filter(|(path, _)| path.extension().is_some_and(|extension| extension == "log"));
     segments.map(|(_, length)| length).collect()
 }
 
 /// Syncs this many records of one sector each. Also returns the number of syncs that changed a file's length.
-fn synced_log(records: usize) -> (CrashDisk, Log, Vec<Kept>, usize) {
+fn synced_log(records: usize) -> (CrashDisk, Log, Vec<OwnedRecord>, usize) {
     let mut disk = CrashDisk::default();
     let (mut log, ..) = open(&mut disk, options(SEGMENT_BYTES, None)).unwrap();
-    let (mut kept, mut extensions) = (Vec::new(), 0);
+    let (mut appended, mut extensions) = (Vec::new(), 0);
     for _ in 0..records {
         let before = segment_lengths(&disk);
-        append(&mut log, &mut kept, 100);
+        append(&mut log, &mut appended, 100);
         log.sync(&mut disk).unwrap();
         extensions += usize::from(segment_lengths(&disk) != before);
     }
-    (disk, log, kept, extensions)
+    (disk, log, appended, extensions)
 }
 
 #[test]
@@ -47,31 +48,31 @@ fn closing_removes_the_zeros() {
 #[test]
 fn the_zeros_are_neither_a_torn_tail_nor_corruption() {
     let options = options(SEGMENT_BYTES, None);
-    let (mut disk, _, kept, _) = synced_log(110);
+    let (mut disk, _, appended, _) = synced_log(110);
     disk.kill();
     assert!(segment_lengths(&disk)[0] > 111 * 512);
 
     let mut verifier = Verifier::new(&mut disk, directory(), options, 110).unwrap();
     while verifier.step(&mut disk).unwrap().is_some() {}
     let (_, recovery, records) = open(&mut disk, options).unwrap();
-    assert_eq!((recovery.torn, records), (None, kept));
+    assert_eq!((recovery.torn, records), (None, appended));
 }
 
 #[test]
 fn a_power_cut_in_the_zeros_loses_only_unsynced_records() {
     let options = options(SEGMENT_BYTES, None);
     for seed in 0..100 {
-        let (mut disk, mut log, mut kept, _) = synced_log(40 + seed);
-        let synced = kept.len();
+        let (mut disk, mut log, mut appended, _) = synced_log(40 + seed);
+        let synced = appended.len();
         for _ in 0..8 {
-            append(&mut log, &mut kept, 700);
+            append(&mut log, &mut appended, 700);
         }
         log.flush(&mut disk).unwrap();
         disk.power_cut(Cut::Random, &mut Rng(seed as u64));
 
         let (mut log, _, mut records) = open(&mut disk, options).unwrap();
         assert!(
-            records.len() >= synced && kept.starts_with(&records),
+            records.len() >= synced && appended.starts_with(&records),
             "seed {seed}"
         );
         append(&mut log, &mut records, 33);

@@ -200,8 +200,8 @@ fn no_flipped_bit_makes_an_older_value_come_back() {
     ] {
         let mut disk = disk.clone();
         disk.edit(path(), edit);
-        let damaged = open(&mut disk, None);
-        assert!(matches!(damaged, Err(RegisterError::Damaged { .. })));
+        let corrupted = open(&mut disk, None);
+        assert!(matches!(corrupted, Err(RegisterError::Damaged { .. })));
     }
     let options = RegisterOptions {
         identity: 78,

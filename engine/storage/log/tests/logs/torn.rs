@@ -1,7 +1,7 @@
 //! Power cuts in an unsynced batch.
 
 use crate::{
-    Kept, append, directory,
+    OwnedRecord, append, directory,
     disk::{CrashDisk, Cut, Rng, SECTOR},
     open, options,
 };
@@ -19,23 +19,23 @@ enum Rest {
 }
 
 /// Two synced batches and one that is written and not synced.
-fn torn_log(segment_bytes: u64, mutant: Option<Mutant>) -> (CrashDisk, Vec<Kept>, usize) {
+fn torn_log(segment_bytes: u64, mutant: Option<Mutant>) -> (CrashDisk, Vec<OwnedRecord>, usize) {
     let mut disk = CrashDisk::default();
     let (mut log, ..) = open(&mut disk, options(segment_bytes, mutant)).unwrap();
-    let mut kept = Vec::new();
+    let mut appended = Vec::new();
     for batch in [3, 2] {
         for record in 0..batch {
-            append(&mut log, &mut kept, 40 + record * 60);
+            append(&mut log, &mut appended, 40 + record * 60);
         }
         log.sync(&mut disk).unwrap();
     }
-    let acknowledged = kept.len();
+    let acknowledged = appended.len();
     for record in 0..6 {
-        append(&mut log, &mut kept, 90 * record + 9);
+        append(&mut log, &mut appended, 90 * record + 9);
     }
     log.flush(&mut disk).unwrap();
     disk.kill();
-    (disk, kept, acknowledged)
+    (disk, appended, acknowledged)
 }
 
 fn newest_segment(disk: &CrashDisk) -> (PathBuf, usize) {
@@ -50,7 +50,7 @@ fn newest_segment(disk: &CrashDisk) -> (PathBuf, usize) {
 /// on: what is appended then comes back too.
 fn check_recovery(
     mut disk: CrashDisk,
-    kept: &[Kept],
+    appended: &[OwnedRecord],
     acknowledged: usize,
     mutant: Option<Mutant>,
 ) -> Result<(), String> {
@@ -59,7 +59,7 @@ fn check_recovery(
     if records.len() < acknowledged {
         return Err(format!("{} of {acknowledged} records", records.len()));
     }
-    if records != kept[..records.len()] {
+    if records != appended[..records.len()] {
         return Err("not a prefix".into());
     }
     append(&mut log, &mut records, 33);
@@ -73,7 +73,7 @@ fn check_recovery(
 }
 
 fn check_every_tear(mutant: Option<Mutant>) -> Result<u32, String> {
-    let (disk, kept, acknowledged) = torn_log(1 << 20, mutant);
+    let (disk, appended, acknowledged) = torn_log(1 << 20, mutant);
     let (path, len) = newest_segment(&disk);
     let start = {
         let mut synced = disk.clone();
@@ -97,8 +97,8 @@ fn check_every_tear(mutant: Option<Mutant>) -> Result<u32, String> {
                     bytes[tear..end.min(len)].fill(0);
                 }
             });
-            check_recovery(disk, &kept, acknowledged, mutant)
-                .map_err(|what| format!("torn at {tear}, {rest:?}: {what}"))?;
+            check_recovery(disk, &appended, acknowledged, mutant)
+                .map_err(|error| format!("torn at {tear}, {rest:?}: {error}"))?;
             cases += 1;
         }
     }
@@ -118,7 +118,7 @@ fn bug_d3_keeping_the_torn_tail_is_found() {
 }
 
 #[test]
-fn bug_d1_refusing_a_torn_tail_is_found() {
+fn bug_d1_rejecting_a_torn_tail_is_found() {
     let found = check_every_tear(Some(Mutant::TornTailIsFatal)).unwrap_err();
     assert!(found.contains("torn tail"), "{found}");
 }
@@ -131,25 +131,25 @@ fn bug_d4_taking_zeros_for_a_record_is_found() {
 
 #[test]
 fn a_tail_torn_over_several_segments_is_cut() {
-    let (disk, kept, acknowledged) = torn_log(700, None);
+    let (disk, appended, acknowledged) = torn_log(700, None);
     assert!(disk.files().len() > 4);
     for seed in 0..3000 {
         let mut disk = disk.clone();
         disk.power_cut(Cut::Random, &mut Rng(seed));
-        check_recovery(disk, &kept, acknowledged, None)
-            .unwrap_or_else(|what| panic!("seed {seed}: {what}"));
+        check_recovery(disk, &appended, acknowledged, None)
+            .unwrap_or_else(|error| panic!("seed {seed}: {error}"));
     }
 }
 
 #[test]
 fn what_was_cut_is_reported() {
-    let (mut disk, kept, _) = torn_log(1 << 20, None);
+    let (mut disk, appended, _) = torn_log(1 << 20, None);
     let (path, len) = newest_segment(&disk);
     disk.edit(&path, |bytes| bytes.truncate(len - 600));
     let (_, recovery, records) = open(&mut disk, options(1 << 20, None)).unwrap();
     let torn = recovery.torn.unwrap();
     assert_eq!(torn.position, records.len() as u64 + 1);
-    assert!(records.len() < kept.len());
+    assert!(records.len() < appended.len());
     assert_eq!(torn.segment, "0000000000000001.log");
     assert_eq!(torn.offset + torn.bytes_cut, len as u64 - 600);
     // Once cut, it is gone.
@@ -159,7 +159,7 @@ fn what_was_cut_is_reported() {
 }
 
 #[test]
-fn a_hint_makes_a_torn_tail_damage() {
+fn a_hint_makes_a_torn_tail_corruption() {
     let (mut disk, _, acknowledged) = torn_log(1 << 20, None);
     let (path, _) = newest_segment(&disk);
     disk.edit(&path, |bytes| {
@@ -181,7 +181,7 @@ fn a_hint_makes_a_torn_tail_damage() {
 /// A crash at every single change that an open after a torn write makes, and another one in the open after that.
 #[test]
 fn recovery_may_itself_be_interrupted_anywhere() {
-    let (disk, kept, acknowledged) = torn_log(900, None);
+    let (disk, appended, acknowledged) = torn_log(900, None);
     for seed in 0..60 {
         let mut rng = Rng(seed);
         let mut disk = disk.clone();
@@ -202,8 +202,8 @@ fn recovery_may_itself_be_interrupted_anywhere() {
             } else {
                 disk.power_cut(Cut::Random, &mut rng);
             }
-            check_recovery(disk, &kept, acknowledged, None)
-                .unwrap_or_else(|what| panic!("seed {seed}, step {step}: {what}"));
+            check_recovery(disk, &appended, acknowledged, None)
+                .unwrap_or_else(|error| panic!("seed {seed}, step {step}: {error}"));
             step += 1;
         }
         assert!(step > 5, "an open after a torn write changes the disk");
@@ -218,13 +218,13 @@ fn what_an_open_has_shown_survives_a_power_cut_even_behind_a_failed_sync() {
         for failing in 0..3 {
             let mut disk = CrashDisk::default();
             let (mut log, ..) = open(&mut disk, options(segment_bytes, None)).unwrap();
-            let mut kept = Vec::new();
-            append(&mut log, &mut kept, 100);
+            let mut appended = Vec::new();
+            append(&mut log, &mut appended, 100);
             log.sync(&mut disk).unwrap();
             disk.failing_sync = Some(failing);
             let failed = loop {
-                append(&mut log, &mut kept, 300);
-                append(&mut log, &mut kept, 300);
+                append(&mut log, &mut appended, 300);
+                append(&mut log, &mut appended, 300);
                 match log.sync(&mut disk) {
                     Ok(_) => {}
                     Err(error) => break error,
@@ -233,7 +233,7 @@ fn what_an_open_has_shown_survives_a_power_cut_even_behind_a_failed_sync() {
             assert!(matches!(failed, LogError::Io { .. }));
             disk.kill();
             let (_, _, shown) = open(&mut disk, options(segment_bytes, None)).unwrap();
-            assert_eq!(shown, kept);
+            assert_eq!(shown, appended);
             disk.power_cut(Cut::LoseAll, &mut Rng(1));
             let (_, _, records) = open(&mut disk, options(segment_bytes, None)).unwrap();
             assert_eq!(records, shown);

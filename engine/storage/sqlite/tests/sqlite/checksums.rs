@@ -21,9 +21,9 @@ const TABLE: Migration = Migration {
 fn on_disk(test: impl FnOnce(&mut dyn Disk, &Path) + Send + 'static) {
     let runtime = tokio::runtime::Builder::new_current_thread().build();
     let runtime = runtime.expect("a runtime");
-    let folder = tempfile::tempdir().expect("a folder");
-    let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
-    runtime.block_on(host.blocking(move |disk| test(disk, &folder.path().join(FILE))));
+    let directory = tempfile::tempdir().expect("a folder");
+    let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
+    runtime.block_on(host.blocking(move |disk| test(disk, &directory.path().join(FILE))));
 }
 
 fn open(disk: &mut dyn Disk) -> Result<Database, Error> {

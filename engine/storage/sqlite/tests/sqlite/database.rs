@@ -25,8 +25,8 @@ fn on_disk(test: impl FnOnce(&mut dyn Disk) + Send + 'static) {
         .enable_all()
         .build()
         .expect("a runtime");
-    let folder = tempfile::tempdir().expect("a folder");
-    let host: Host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
+    let directory = tempfile::tempdir().expect("a folder");
+    let host: Host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
     runtime.block_on(host.blocking(test));
 }
 
@@ -51,7 +51,7 @@ fn open_at(
     Database::open(disk, NOW, Path::new(path), rng, &options)
 }
 
-fn say(database: &mut Database, disk: &mut dyn Disk, word: &str) -> Result<(), Error> {
+fn count_word(database: &mut Database, disk: &mut dyn Disk, word: &str) -> Result<(), Error> {
     database.transaction(disk, NOW, |transaction| {
         transaction
             .prepare_cached(
@@ -76,21 +76,21 @@ fn words(database: &mut Database, disk: &mut dyn Disk) -> Vec<(String, i64)> {
         .expect("it can be read")
 }
 
-fn count(database: &mut Database, disk: &mut dyn Disk, what: &str) -> i64 {
+fn count(database: &mut Database, disk: &mut dyn Disk, sql: &str) -> i64 {
     database
         .read(disk, NOW, |connection| {
-            connection.query_row(what, [], |row| row.get(0))
+            connection.query_row(sql, [], |row| row.get(0))
         })
         .expect("it can be counted")
 }
 
 #[test]
-fn what_was_committed_is_there_and_what_was_refused_is_not() {
+fn what_was_committed_is_there_and_what_was_rejected_is_not() {
     on_disk(|disk| {
         let mut database = open(disk, &[FIRST]).unwrap();
-        say(&mut database, disk, "hello").unwrap();
-        say(&mut database, disk, "hello").unwrap();
-        assert!(say(&mut database, disk, "").is_err());
+        count_word(&mut database, disk, "hello").unwrap();
+        count_word(&mut database, disk, "hello").unwrap();
+        assert!(count_word(&mut database, disk, "").is_err());
         assert_eq!(words(&mut database, disk), [("hello".to_owned(), 2)]);
     });
 }
@@ -99,7 +99,7 @@ fn what_was_committed_is_there_and_what_was_refused_is_not() {
 fn one_at_a_time_and_closing_makes_room() {
     on_disk(|disk| {
         let mut database = open(disk, &[FIRST]).unwrap();
-        say(&mut database, disk, "hello").unwrap();
+        count_word(&mut database, disk, "hello").unwrap();
         let error = open(disk, &[FIRST]).map(drop).unwrap_err();
         assert_eq!(error.to_string(), "words.db is already open");
         database.close(disk, NOW).unwrap();
@@ -112,7 +112,7 @@ fn one_at_a_time_and_closing_makes_room() {
 fn a_schema_grows_step_by_step_and_never_changes_its_past() {
     on_disk(|disk| {
         let mut database = open(disk, &[FIRST]).unwrap();
-        say(&mut database, disk, "hello").unwrap();
+        count_word(&mut database, disk, "hello").unwrap();
         database.close(disk, NOW).unwrap();
         let mut database = open(disk, &[FIRST, SECOND]).unwrap();
         let unplaced = "SELECT count(*) FROM words WHERE place IS NULL";
@@ -155,7 +155,7 @@ fn a_copy_has_the_same_content_and_a_life_of_its_own() {
     on_disk(|disk| {
         let mut database = open(disk, &[FIRST]).unwrap();
         for word in ["one", "two", "three", "two"] {
-            say(&mut database, disk, word).unwrap();
+            count_word(&mut database, disk, word).unwrap();
         }
         let before = database.content_hash(disk, NOW).unwrap();
         let copy = Path::new("copy.db");
@@ -165,15 +165,15 @@ fn a_copy_has_the_same_content_and_a_life_of_its_own() {
             "one is there already"
         );
         let mut copy = open_at(disk, "copy.db", &[FIRST]).unwrap();
-        assert_eq!(copy.damage(disk, NOW).unwrap(), None);
+        assert_eq!(copy.check_integrity(disk, NOW).unwrap(), None);
         assert_eq!(copy.content_hash(disk, NOW).unwrap(), before);
         // Rows that came in another order are the same content.
         for word in ["four", "five"] {
-            say(&mut database, disk, word).unwrap();
+            count_word(&mut database, disk, word).unwrap();
         }
         assert_ne!(database.content_hash(disk, NOW).unwrap(), before);
         for word in ["five", "four"] {
-            say(&mut copy, disk, word).unwrap();
+            count_word(&mut copy, disk, word).unwrap();
         }
         let after = database.content_hash(disk, NOW).unwrap();
         assert_eq!(copy.content_hash(disk, NOW).unwrap(), after);
@@ -181,28 +181,28 @@ fn a_copy_has_the_same_content_and_a_life_of_its_own() {
 }
 
 #[test]
-fn a_held_file_stays_as_it_is_while_the_database_changes() {
+fn a_pinned_file_stays_unchanged_while_the_database_changes() {
     on_disk(|disk| {
         let mut database = open(disk, &[FIRST]).unwrap();
-        say(&mut database, disk, "one").unwrap();
+        count_word(&mut database, disk, "one").unwrap();
         let before = database.content_hash(disk, NOW).unwrap();
         database.hold(disk, NOW).unwrap();
         let path = database.path().to_path_buf();
-        let held = read_file(disk, &path, 1 << 20).unwrap();
+        let pinned = read_file(disk, &path, 1 << 20).unwrap();
         // More than what is moved into the file at other times.
         for number in 100..120 {
             let word = number.to_string().repeat(200_000);
-            say(&mut database, disk, &word).unwrap();
+            count_word(&mut database, disk, &word).unwrap();
         }
         assert!(database.log_bytes(disk).unwrap() > 8_000_000);
-        assert!(read_file(disk, &path, 1 << 30).unwrap() == held);
+        assert!(read_file(disk, &path, 1 << 30).unwrap() == pinned);
         let copy = disk.open(Path::new("copy.db"), OpenMode::Create).unwrap();
-        write_all_at(disk, copy, 0, &held).unwrap();
+        write_all_at(disk, copy, 0, &pinned).unwrap();
         disk.close(copy);
         let mut copy = open_at(disk, "copy.db", &[FIRST]).unwrap();
         assert_eq!(copy.content_hash(disk, NOW).unwrap(), before);
         database.release(disk, NOW).unwrap();
-        say(&mut database, disk, "last").unwrap();
+        count_word(&mut database, disk, "last").unwrap();
         assert!(read_file(disk, &path, 1 << 30).unwrap().len() > 8_000_000);
     });
 }
@@ -222,7 +222,7 @@ fn time_is_the_worlds() {
 }
 
 #[test]
-fn a_file_that_is_no_database_is_refused_and_left_alone() {
+fn a_file_that_is_no_database_is_rejected_and_left_alone() {
     on_disk(|disk| {
         let path = Path::new("words.db");
         let file = disk.open(path, OpenMode::Create).unwrap();

@@ -21,7 +21,7 @@ use holdfast_node::{
     client::{Call, Effect},
     http::ProblemKind,
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use http::Method;
 use serde_json::{Value, json};
 use std::{collections::BTreeSet, ops::RangeInclusive};
@@ -43,14 +43,14 @@ pub(super) struct Month {
 }
 
 impl Month {
-    pub fn new(first_day: Day, draws: &mut Draws) -> Month {
+    pub fn new(first_day: Day, rng: &mut SeededRng) -> Month {
         let last_day = add_months(first_day, 1) - 1;
         Month {
             first_day,
             last_day,
-            closed_on: last_day + *draws.pick(&[1, 1, 2, 3]),
-            late_days: last_day + 1 - *draws.pick(&[0, 0, 1, 2])..=last_day,
-            retains_profit: draws.chance(0.3),
+            closed_on: last_day + *rng.pick(&[1, 1, 2, 3]),
+            late_days: last_day + 1 - *rng.pick(&[0, 0, 1, 2])..=last_day,
+            retains_profit: rng.chance(0.3),
             filed: Vec::new(),
         }
     }
@@ -119,7 +119,12 @@ impl Bookkeeper {
         }
         let mut checkouts = BTreeSet::new();
         for payment in &self.stripe.payments {
-            checkouts.extend(payment.transactions.iter().map(|it| text(&it["id"])));
+            checkouts.extend(
+                payment
+                    .transactions
+                    .iter()
+                    .map(|transaction| text(&transaction["id"])),
+            );
             for movement in payment.transactions.iter().map(Movement::of) {
                 let reviewed_on = self.month.late_date(movement.day).unwrap_or(movement.day);
                 match payment.link {
@@ -233,7 +238,7 @@ impl Bookkeeper {
         if days.any(|day| self.month.late_days.contains(&day)) {
             self.world.mark("statement-after-close");
         }
-        if self.draws.chance(0.7) {
+        if self.rng.chance(0.7) {
             self.issue_forgotten().await?;
         }
         Ok(())
@@ -267,8 +272,12 @@ impl Bookkeeper {
             .flat_map(|payment| &payment.transactions)
             .map(Movement::of);
         let is_unbooked = |currency| {
-            let own = movements.clone().filter(|it| it.currency == currency);
-            own.map(|it| it.amount - it.fee).sum::<i64>() != 0
+            let own = movements
+                .clone()
+                .filter(|movement| movement.currency == currency);
+            own.map(|movement| movement.amount - movement.fee)
+                .sum::<i64>()
+                != 0
         };
 
         let balances = self.journal().balances(EUR, self.month.last_day);

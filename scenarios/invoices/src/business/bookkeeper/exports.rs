@@ -45,9 +45,9 @@ impl Bookkeeper {
 
     /// May settle the importer's oldest invoice, and issue another.
     pub(super) async fn export(&mut self, day: Day) -> Check {
-        if !self.exports.is_empty() && self.draws.chance(0.5) {
+        if !self.exports.is_empty() && self.rng.chance(0.5) {
             let (id, sale) = self.exports.remove(0);
-            if self.draws.chance(0.25) {
+            if self.rng.chance(0.25) {
                 let path = format!("/invoices/{id}/credit-notes");
                 self.write(Method::POST, &path, json!({})).await?;
                 self.sales.push(Sale {
@@ -60,8 +60,8 @@ impl Bookkeeper {
             }
         }
 
-        if self.draws.chance(0.5) {
-            let currency = *self.draws.pick(&[USD, USD, EUR]);
+        if self.rng.chance(0.5) {
+            let currency = *self.rng.pick(&[USD, USD, EUR]);
             let id = format!("{}-{day}", currency.code.to_lowercase());
             let draft = json!({
                 "id": id, "customer": "importer", "currency": currency.code,
@@ -77,7 +77,7 @@ impl Bookkeeper {
 
     fn receive_export(&mut self, day: Day, id: String, sale: &Sale) {
         // The banks deduct charges, or convert at a worse rate than the official one.
-        let loss = self.draws.range(1, 300) as i64;
+        let loss = self.rng.range(1, 300) as i64;
         let (value, purpose) = if sale.currency == EUR {
             (sale.total, Purpose::Short { charges: loss })
         } else {

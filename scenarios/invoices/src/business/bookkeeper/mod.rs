@@ -30,7 +30,7 @@ use holdfast_host::Host;
 use holdfast_node::client::{Call, Effect};
 use holdfast_sim::{
     clock::WORLD_BEGINS,
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     full::World,
 };
 use http::Method;
@@ -64,7 +64,7 @@ struct Invoice {
 pub struct Bookkeeper {
     world: World,
     api: Api,
-    draws: Draws,
+    rng: SeededRng,
     account: Account,
     stripe: Stripe,
     /// Serves the objects of `stripe`.
@@ -111,16 +111,16 @@ fn step_clocks(world: &World, outside: &Outside, seconds: i64) {
 
 impl Bookkeeper {
     pub fn new(world: &World, host: &Host, outside: Arc<Outside>) -> Bookkeeper {
-        let mut draws = Draws::new(world.plan().seed, Domain::Workload, SWARM);
+        let mut rng = SeededRng::new(world.plan().seed, Domain::Workload, SWARM);
         let start = (WORLD_BEGINS.as_nanos() / SECOND) as i64 / DAY;
-        let month = Month::new(start, &mut draws);
-        let first = month.last_day - draws.range(2, 4) as i64;
+        let month = Month::new(start, &mut rng);
+        let first = month.last_day - rng.range(2, 4) as i64;
         // At noon, no error of a clock changes its date.
         step_clocks(world, &outside, (first - 1 - start) * DAY + DAY / 2);
         Bookkeeper {
             world: world.clone(),
             api: Api::new(world, host),
-            draws,
+            rng,
             account: Account::default(),
             stripe: Stripe::default(),
             outside,
@@ -172,14 +172,14 @@ impl Bookkeeper {
         self.set_up_stripe().await?;
 
         // At the fast pace, the month is often closed while the faults last.
-        let max_pause = *self.draws.pick(&[200, 200, 2_000]);
+        let max_pause = *self.rng.pick(&[200, 200, 2_000]);
         for _ in 0..DAYS_BEFORE {
             self.next_day().await?;
             if self.world.now() >= self.world.horizon() {
                 break;
             }
             self.world
-                .sleep(Duration::from_millis(self.draws.range(0, max_pause)))
+                .sleep(Duration::from_millis(self.rng.range(0, max_pause)))
                 .await;
         }
         if cluster::is_restored(&self.world) {
@@ -249,21 +249,21 @@ impl Bookkeeper {
 
     async fn next_day(&mut self) -> Check {
         let day = self.begin_day().await?;
-        for _ in 0..self.draws.range(1, 3) {
-            let total = *self.draws.pick(&PRICES);
+        for _ in 0..self.rng.range(1, 3) {
+            let total = *self.rng.pick(&PRICES);
             self.issue(day, total).await?;
         }
-        if self.world.now() < self.world.horizon() && self.draws.chance(0.4) {
+        if self.world.now() < self.world.horizon() && self.rng.chance(0.4) {
             self.pay_supplier(day).await?;
         }
-        for _ in 0..self.draws.range(0, 5) {
+        for _ in 0..self.rng.range(0, 5) {
             self.receive(day);
         }
         self.export(day).await?;
-        if self.draws.chance(0.6) {
+        if self.rng.chance(0.6) {
             self.sell_by_card(day).await?;
         }
-        if self.draws.chance(0.15) {
+        if self.rng.chance(0.15) {
             let invoice = format!("plan-{day}");
             self.bill_subscriber(&invoice).await?;
             self.collect(&invoice).await?;
@@ -273,7 +273,7 @@ impl Bookkeeper {
 
         if !self.month.is_closed() && day >= self.month.closed_on {
             self.close_month().await?;
-        } else if self.draws.chance(0.05) {
+        } else if self.rng.chance(0.05) {
             self.audit().await?;
         }
         Ok(())
@@ -281,15 +281,15 @@ impl Bookkeeper {
 
     /// Takes some of Stripe's events and of the bank's files.
     async fn read_mail(&mut self) -> Check {
-        let events = self.draws.range(0, 8);
+        let events = self.rng.range(0, 8);
         self.deliver_events(events).await?;
 
         let day = *self.days.end();
-        for _ in 0..self.draws.range(0, 4) {
-            let age = self.draws.magnitude(1, 5) as i64 - 1;
+        for _ in 0..self.rng.range(0, 4) {
+            let age = self.rng.magnitude(1, 5) as i64 - 1;
             let last = (day - age).max(*self.days.start());
-            let first = (last - self.draws.range(0, 3) as i64).max(*self.days.start());
-            let format = *self.draws.pick(&FORMATS);
+            let first = (last - self.rng.range(0, 3) as i64).max(*self.days.start());
+            let format = *self.rng.pick(&FORMATS);
             if !(first..=last).any(|day| self.month.is_withheld(day)) {
                 self.import(format, first..=last).await?;
             }
@@ -298,7 +298,7 @@ impl Bookkeeper {
     }
 
     async fn issue(&mut self, day: Day, total: i64) -> Check {
-        let customer = self.draws.range(0, CUSTOMERS.len() as u64) as usize;
+        let customer = self.rng.range(0, CUSTOMERS.len() as u64) as usize;
         let draft = json!({
             "id": format!("order-{}", self.invoices.len()), "customer": format!("c{customer}"), "issue_date": date(day),
             "lines": [{"name": "Work", "price": decimal(total, 2)}], "prices_include_tax": true, "finalize": true,
@@ -317,7 +317,7 @@ impl Bookkeeper {
 
     /// Orders a payout. The bank debits it if its file is written soon.
     async fn pay_supplier(&mut self, day: Day) -> Check {
-        let (id, amount) = (format!("bill-{day}"), *self.draws.pick(&PRICES));
+        let (id, amount) = (format!("bill-{day}"), *self.rng.pick(&PRICES));
         let order = json!({"id": id, "amount": decimal(amount, 2), "name": SUPPLIER, "iban": "DE02120300000000202051"});
         self.write(Method::POST, "/payouts", order).await?;
         let mut payout = Value::Null;
@@ -357,8 +357,8 @@ impl Bookkeeper {
         // The reversal of a credit that nobody has reviewed leaves both in the suspense account, so the month's end must
         // not separate them.
         let is_closing = day > self.month.last_day && !self.month.is_closed();
-        if !self.reversible.is_empty() && !is_closing && self.draws.chance(0.1) {
-            let index = self.draws.range(0, self.reversible.len() as u64) as usize;
+        if !self.reversible.is_empty() && !is_closing && self.rng.chance(0.1) {
+            let index = self.rng.range(0, self.reversible.len() as u64) as usize;
             let original = self.reversible.remove(index);
             self.world.mark("payment-reversed");
             self.account.0.push(Transfer {
@@ -370,14 +370,14 @@ impl Bookkeeper {
             return;
         }
 
-        let other = self.draws.pick(&self.invoices).clone();
+        let other = self.rng.pick(&self.invoices).clone();
         let Some(invoice) = self.invoices.iter_mut().find(|invoice| !invoice.is_paid) else {
             return;
         };
         let (name, total) = (CUSTOMERS[invoice.customer], invoice.total);
         // A line can then always be assigned to one invoice of its price.
         let is_confusable = other.customer != invoice.customer || other.total == total;
-        let (name, amount, text) = match self.draws.range(0, 9) {
+        let (name, amount, text) = match self.rng.range(0, 9) {
             0 => (THIRD_PARTY, total, format!("Refund {}", date(day))),
             1 => (THIRD_PARTY, total + 1, invoice.number.clone()),
             2 if is_confusable => (name, total, other.number),
@@ -409,10 +409,10 @@ impl Bookkeeper {
             return Ok(());
         };
         // A CSV file has no end marker, so it can be cut only between rows, and is then valid.
-        let is_truncated = format != Format::Csv && self.draws.chance(0.15);
+        let is_truncated = format != Format::Csv && self.rng.chance(0.15);
         if is_truncated {
             let end = file.find(":62F:").unwrap_or(file.len());
-            file.truncate(self.draws.range(1, end as u64) as usize);
+            file.truncate(self.rng.range(1, end as u64) as usize);
         }
         let call = Call {
             body: Bytes::from(file).into(),

@@ -88,10 +88,10 @@ impl Bookkeeper {
     pub(super) async fn work_after_backup(&mut self, host: &Host) -> Check {
         self.bill_subscriber(INVOICE).await?;
         self.await_charges().await?;
-        let node = *self.draws.pick(&cluster::healthy_nodes(&self.world));
+        let node = *self.rng.pick(&cluster::healthy_nodes(&self.world));
         let operator = Procedures::new(&self.world, host);
-        let taken = operator.set_restore_point(node).await;
-        taken.map_err(|violation| Violation(violation.property, violation.message))?;
+        let result = operator.set_restore_point(node).await;
+        result.map_err(|violation| Violation(violation.property, violation.message))?;
         let mut missing = self.missing.clone();
 
         let day = self.begin_day().await?;

@@ -36,9 +36,9 @@ impl Bookkeeper {
         self.sales.push(Sale::new(day, EUR, cards::TOTAL));
 
         let now = self.stripe_time();
-        let paid = self.stripe.charge(&id, now, &mut self.draws);
+        let paid = self.stripe.charge(&id, now, &mut self.rng);
         self.stripe
-            .publish(day, &mut self.outside.state().provider, &mut self.draws);
+            .publish(day, &mut self.outside.state().provider, &mut self.rng);
         if let Some(paid) = paid {
             // The refund is recorded before Stripe makes it. Afterwards it would count as a second one.
             self.deliver(&paid).await?;
@@ -69,8 +69,8 @@ impl Bookkeeper {
     pub(super) fn advance_stripe(&mut self) {
         let now = self.stripe_time();
         let api = &mut self.outside.state().provider;
-        self.stripe.advance(now, api, &mut self.draws);
-        if self.draws.chance(0.15) {
+        self.stripe.advance(now, api, &mut self.rng);
+        if self.rng.chance(0.15) {
             api.lists.charge_fee(150, EUR.code, now);
         }
 
@@ -79,9 +79,9 @@ impl Bookkeeper {
         }
 
         let amount = api.lists.balance(EUR.code);
-        if amount > 0 && self.draws.chance(0.3) {
+        if amount > 0 && self.rng.chance(0.3) {
             let id = api.lists.pay_out(amount, EUR.code, now);
-            if self.draws.chance(0.2) {
+            if self.rng.chance(0.2) {
                 self.stripe.failing_payout = Some(id);
                 return;
             }
@@ -113,7 +113,7 @@ impl Bookkeeper {
     /// Delivers up to `limit` of Stripe's events.
     pub(super) async fn deliver_events(&mut self, limit: u64) -> Check {
         for _ in 0..limit {
-            let Some(event) = self.stripe.next_event(*self.days.end(), &mut self.draws) else {
+            let Some(event) = self.stripe.next_event(*self.days.end(), &mut self.rng) else {
                 break;
             };
             self.deliver(&event).await?;
@@ -140,7 +140,7 @@ impl Bookkeeper {
             if payment.link != Link::Missing || self.month.is_withheld(payment.day) {
                 continue;
             }
-            self.stripe.payments[index].link = if self.draws.chance(0.6) {
+            self.stripe.payments[index].link = if self.rng.chance(0.6) {
                 self.assign(&payment).await?;
                 Link::Assigned
             } else {
@@ -186,7 +186,10 @@ impl Bookkeeper {
     /// Books what remains of a payment as other income.
     async fn book_by_hand(&mut self, payment: &Payment) -> Check {
         let movements = Vec::from_iter(payment.transactions.iter().map(Movement::of));
-        let net: i64 = movements.iter().map(|it| it.amount - it.fee).sum();
+        let net: i64 = movements
+            .iter()
+            .map(|movement| movement.amount - movement.fee)
+            .sum();
         let currency = movements[0].currency;
         let mut accounts = [
             accounting::stripe(currency),
@@ -257,7 +260,7 @@ impl Bookkeeper {
             let is_pending = |item: &&Value| {
                 let mut payments = self.stripe.payments.iter();
                 item["has_all_fees"] == false
-                    && payments.any(|it| it.has_all_fees() && item["id"] == it.id())
+                    && payments.any(|payment| payment.has_all_fees() && item["id"] == payment.id())
             };
             let Some(pending) = listed.iter().find(is_pending) else {
                 return Ok(listed);

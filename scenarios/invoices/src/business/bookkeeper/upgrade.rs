@@ -77,7 +77,7 @@ impl Bookkeeper {
             compare("import", "a statement", &summary, &reply)?;
             summary["new"] = json!(0);
         }
-        self.has_old_entries = self.draws.chance(0.5);
+        self.has_old_entries = self.rng.chance(0.5);
         if self.has_old_entries {
             self.api.expect(&upload("/v1/payouts/inbox")).await?;
         }

@@ -10,7 +10,7 @@ use holdfast_kademlia::{
     magnet::{self, MAGNET_LIMIT_BYTES, Magnet, MagnetError},
     secure_id,
 };
-use holdfast_sim::{draw::Draws, overlay::Chance};
+use holdfast_sim::{draw::SeededRng, overlay::Chance};
 use std::net::{IpAddr, Ipv4Addr};
 
 const ROUNDS: u32 = 30;
@@ -36,14 +36,14 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 /// Changes the case of some characters, and percent-encodes a share of them.
-fn respell(text: &str, escaped: f64, draws: &mut Draws) -> String {
+fn respell(text: &str, escaped: f64, rng: &mut SeededRng) -> String {
     let spell = |letter: char| {
-        let letter = if draws.chance(0.3) {
+        let letter = if rng.chance(0.3) {
             letter.to_ascii_uppercase()
         } else {
             letter
         };
-        if draws.chance(escaped) {
+        if rng.chance(escaped) {
             format!("%{:02X}", letter as u8)
         } else {
             letter.to_string()
@@ -53,12 +53,12 @@ fn respell(text: &str, escaped: f64, draws: &mut Draws) -> String {
 }
 
 /// Applies a fault, if there is one with this number, to a link whose first parameters are the key and the salt.
-fn damage_link(
+fn corrupt_link(
     fault: u64,
     scheme: &mut String,
     parameters: &mut Vec<String>,
     salt: &[u8],
-    draws: &mut Draws,
+    rng: &mut SeededRng,
 ) -> Option<MagnetError> {
     match fault {
         0 => scheme.pop().map(|_| MagnetError::NotMagnet),
@@ -71,7 +71,7 @@ fn damage_link(
             Some(MagnetError::Duplicate(["xs", "s"][fault as usize - 2]))
         }
         4..8 => {
-            let (at, suffix, error) = *draws.pick(&[
+            let (at, suffix, error) = *rng.pick(&[
                 (0, "0", MagnetError::MalformedKey),
                 (0, "%4", MagnetError::MalformedEscape),
                 (1, "%4g", MagnetError::MalformedEscape),
@@ -92,10 +92,10 @@ fn damage_link(
     }
 }
 
-fn check_magnet(draws: &mut Draws) -> Checked {
-    let key: [u8; 32] = random_bytes(draws);
-    let salt = &random_bytes::<65>(draws)[..*draws.pick(&[0, 1, 7, 64, 64, 65])];
-    let made = Magnet::new(key, salt);
+fn check_magnet(rng: &mut SeededRng) -> Checked {
+    let key: [u8; 32] = random_bytes(rng);
+    let salt = &random_bytes::<65>(rng)[..*rng.pick(&[0, 1, 7, 64, 64, 65])];
+    let created = Magnet::new(key, salt);
     let mut expected = if salt.len() > 64 {
         Err(MagnetError::SaltTooLong)
     } else {
@@ -105,39 +105,39 @@ fn check_magnet(draws: &mut Draws) -> Checked {
     expect(
         "a new magnet link",
         expected.clone(),
-        made.clone().map(parts),
+        created.clone().map(parts),
     )?;
     expect(
         "a printed magnet link",
-        made.clone(),
-        made.and_then(|link| link.to_string().parse()),
+        created.clone(),
+        created.and_then(|link| link.to_string().parse()),
     )?;
 
     let mut parameters = vec![
         format!(
             "{}={}",
-            respell("xs", 0.0, draws),
-            respell(&format!("urn:btpk:{}", hex(&key)), 0.1, draws)
+            respell("xs", 0.0, rng),
+            respell(&format!("urn:btpk:{}", hex(&key)), 0.1, rng)
         ),
         format!(
             "{}={}",
-            respell("s", 0.0, draws),
-            respell(&hex(salt), 0.1, draws)
+            respell("s", 0.0, rng),
+            respell(&hex(salt), 0.1, rng)
         ),
-        (*draws.pick(&["dn=a=b%", "xs=urn:btih:00", "xs=u", "", "xss"])).to_owned(),
+        (*rng.pick(&["dn=a=b%", "xs=urn:btih:00", "xs=u", "", "xss"])).to_owned(),
     ];
-    let mut scheme = respell("magnet:?", 0.0, draws);
+    let mut scheme = respell("magnet:?", 0.0, rng);
     let fault = if expected.is_ok() {
-        draws.range(0, 16)
+        rng.range(0, 16)
     } else {
         u64::MAX
     };
-    let error = damage_link(fault, &mut scheme, &mut parameters, salt, draws);
-    draws.shuffle(&mut parameters);
+    let error = corrupt_link(fault, &mut scheme, &mut parameters, salt, rng);
+    rng.shuffle(&mut parameters);
     let mut link = scheme + &parameters.join("&");
-    if draws.chance(0.2) {
+    if rng.chance(0.2) {
         link.push('&');
-        link.push_str(&"x".repeat(MAGNET_LIMIT_BYTES - link.len() + draws.range(0, 2) as usize));
+        link.push_str(&"x".repeat(MAGNET_LIMIT_BYTES - link.len() + rng.range(0, 2) as usize));
     }
     if let Some(error) = (link.len() > MAGNET_LIMIT_BYTES)
         .then_some(MagnetError::TooLong)
@@ -152,8 +152,8 @@ fn check_magnet(draws: &mut Draws) -> Checked {
     )
 }
 
-fn check_pointer(draws: &mut Draws) -> Checked {
-    let info_hash: [u8; 20] = random_bytes(draws);
+fn check_pointer(rng: &mut SeededRng) -> Checked {
+    let info_hash: [u8; 20] = random_bytes(rng);
     let entry = (b"ih".to_vec(), Term::Bytes(info_hash.to_vec()));
     let mut written = Vec::new();
     magnet::write_pointer(&mut written, info_hash.into());
@@ -163,11 +163,11 @@ fn check_pointer(draws: &mut Draws) -> Checked {
         written,
     )?;
 
-    let mut entries = vec![entry; draws.range(0, 3) as usize];
-    let other = *draws.pick(&["ih", "a", "z"]);
+    let mut entries = vec![entry; rng.range(0, 3) as usize];
+    let other = *rng.pick(&["ih", "a", "z"]);
     let expected = (entries.len() == 1 && other != "ih").then_some(Id::new(info_hash));
-    entries.push((other.into(), Term::draw(1, draws)));
-    draws.shuffle(&mut entries);
+    entries.push((other.into(), Term::draw(1, rng)));
+    rng.shuffle(&mut entries);
     let value = Term::Dictionary(entries).encode();
     expect(
         "the torrent that a value points to",
@@ -176,12 +176,12 @@ fn check_pointer(draws: &mut Draws) -> Checked {
     )
 }
 
-fn check_ids(rng: &mut Chance, draws: &mut Draws) -> Checked {
-    let bytes: [u8; 20] = random_bytes(draws);
+fn check_ids(rng: &mut Chance, test_rng: &mut SeededRng) -> Checked {
+    let bytes: [u8; 20] = random_bytes(test_rng);
     let (id, text) = (Id::new(bytes), hex(&bytes));
     expect("a printed id", &text, &id.to_string())?;
     let spellings = [
-        respell(&text, 0.0, draws),
+        respell(&text, 0.0, test_rng),
         text[1..].to_owned(),
         format!("{text}00"),
         format!("g{}", &text[1..]),
@@ -192,8 +192,8 @@ fn check_ids(rng: &mut Chance, draws: &mut Draws) -> Checked {
         spellings.map(|text| text.parse().ok()),
     )?;
 
-    let anywhere = draws.range(0, 160) as u32;
-    let depth = *draws.pick(&[0, 63, 64, 127, 128, 159, anywhere, anywhere]);
+    let anywhere = test_rng.range(0, 160) as u32;
+    let depth = *test_rng.pick(&[0, 63, 64, 127, 128, 159, anywhere, anywhere]);
     let bit = |id: Id, at: u32| id.as_bytes()[at as usize / 8] & (128 >> (at % 8)) != 0;
     let shared = |other: Id| {
         (0..160)
@@ -228,14 +228,14 @@ fn check_ids(rng: &mut Chance, draws: &mut Draws) -> Checked {
     )
 }
 
-fn check_secure_id(rng: &mut Chance, draws: &mut Draws) -> Checked {
-    let (head, is_local) = *draws.pick(&NETWORKS);
-    let mut octets: [u8; 16] = random_bytes(draws);
+fn check_secure_id(rng: &mut Chance, test_rng: &mut SeededRng) -> Checked {
+    let (head, is_local) = *test_rng.pick(&NETWORKS);
+    let mut octets: [u8; 16] = random_bytes(test_rng);
     octets[..head.len()].copy_from_slice(head);
     let v4 = Ipv4Addr::new(octets[0], octets[1], octets[2], octets[3]);
     let (ip, mask): (IpAddr, Vec<u8>) = match head.len() {
         1 | 2 => (
-            *draws.pick(&[IpAddr::V4(v4), IpAddr::V6(v4.to_ipv6_mapped())]),
+            *test_rng.pick(&[IpAddr::V4(v4), IpAddr::V6(v4.to_ipv6_mapped())]),
             vec![0x03, 0x0f, 0x3f, 0xff],
         ),
         _ => (
@@ -250,7 +250,7 @@ fn check_secure_id(rng: &mut Chance, draws: &mut Draws) -> Checked {
             == u32::from_be_bytes(std::array::from_fn(|at| id.as_bytes()[at])) >> 11
     };
     let id = secure_id::generate(ip, rng);
-    let other = id.with_flipped(*draws.pick(&[0, 20, 21, 156, 157, 159]));
+    let other = id.with_flipped(*test_rng.pick(&[0, 20, 21, 156, 157, 159]));
     expect(
         "whether a generated id matches its address, and whether a changed one matches and is valid",
         (ip, true, matches(other), is_local || matches(other)),
@@ -264,28 +264,28 @@ fn check_secure_id(rng: &mut Chance, draws: &mut Draws) -> Checked {
 }
 
 fn draw_contacts<A: Endpoint>(
-    draw_address: fn(&mut Draws) -> (A, bool),
-    draws: &mut Draws,
+    draw_address: fn(&mut SeededRng) -> (A, bool),
+    rng: &mut SeededRng,
 ) -> Vec<Contact<A>> {
     let draw = |_| {
-        let (address, is_host) = draw_address(draws);
+        let (address, is_host) = draw_address(rng);
         is_host.then(|| Contact {
-            id: Id::new(random_bytes(draws)),
+            id: Id::new(random_bytes(rng)),
             address: address.with_port(1),
         })
     };
     (0..3).filter_map(draw).collect()
 }
 
-fn check_saved(draws: &mut Draws) -> Checked {
+fn check_saved(rng: &mut SeededRng) -> Checked {
     let saved = Saved {
-        id: Id::new(random_bytes(draws)),
-        v4: draw_contacts(swarms::draw_v4, draws),
-        v6: draw_contacts(swarms::draw_v6, draws),
+        id: Id::new(random_bytes(rng)),
+        v4: draw_contacts(swarms::draw_v4, rng),
+        v6: draw_contacts(swarms::draw_v6, rng),
     };
     let mut file = saved.encode();
-    let at = draws.magnitude(1, file.len() as u64) as usize - 1;
-    let expected = match draws.range(0, 5) {
+    let at = rng.magnitude(1, file.len() as u64) as usize - 1;
+    let expected = match rng.range(0, 5) {
         0 => {
             file.truncate(at);
             Err(if at < 12 {
@@ -295,7 +295,7 @@ fn check_saved(draws: &mut Draws) -> Checked {
             })
         }
         1 => {
-            file[at] ^= 1 << draws.range(0, 8);
+            file[at] ^= 1 << rng.range(0, 8);
             Err(if at < 8 {
                 SavedError::NotOne
             } else {
@@ -305,7 +305,7 @@ fn check_saved(draws: &mut Draws) -> Checked {
         2 => {
             // A file of a faulty writer has a valid checksum.
             let end = file.len() - 1;
-            file.splice(end.., draws.pick(&["", "ee", "1:ze", "i1ei1ee"]).bytes());
+            file.splice(end.., rng.pick(&["", "ee", "1:ze", "i1ei1ee"]).bytes());
             let sum = crc32c(&file[12..]);
             file[8..12].copy_from_slice(&sum.to_be_bytes());
             Err(SavedError::Malformed("the dictionary"))
@@ -315,16 +315,16 @@ fn check_saved(draws: &mut Draws) -> Checked {
     expect("a saved table", expected, Saved::decode(&file))
 }
 
-pub fn check(draws: &mut Draws) -> Checked {
-    let mut rng = Chance::new(draws.bits(), 0, 0);
+pub fn check(test_rng: &mut SeededRng) -> Checked {
+    let mut rng = Chance::new(test_rng.bits(), 0, 0);
     for _ in 0..ROUNDS {
-        check_magnet(draws)?;
-        check_pointer(draws)?;
-        check_ids(&mut rng, draws)?;
-        check_secure_id(&mut rng, draws)?;
-        check_saved(draws)?;
+        check_magnet(test_rng)?;
+        check_pointer(test_rng)?;
+        check_ids(&mut rng, test_rng)?;
+        check_secure_id(&mut rng, test_rng)?;
+        check_saved(test_rng)?;
     }
-    let seed: [u8; 32] = random_bytes(draws);
+    let seed: [u8; 32] = random_bytes(test_rng);
     let read = SecretKey::from_seed_text(format!("{}\n", hex(&seed)).as_bytes());
     expect(
         "the key in a key file",

@@ -8,7 +8,7 @@ use holdfast_kademlia::{
     items::{ItemLimits, ItemStore},
     krpc::{Item, MutablePut, Put},
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use std::collections::BTreeMap;
 
 const STEPS: u32 = 50;
@@ -21,18 +21,18 @@ struct Offer {
 }
 
 impl Offer {
-    fn draw(key: &SecretKey, draws: &mut Draws) -> Offer {
-        let mut value = format!("i{}e", draws.range(0, 2)).into_bytes();
-        let mut salt = vec![b's'; *draws.pick(&[0, 0, 64])];
-        let mut sequence = draws.range(0, 4) as i64;
-        let is_mutable = draws.chance(0.75);
-        let flaw = match draws.range(0, if is_mutable { 18 } else { 6 }) {
+    fn draw(key: &SecretKey, rng: &mut SeededRng) -> Offer {
+        let mut value = format!("i{}e", rng.range(0, 2)).into_bytes();
+        let mut salt = vec![b's'; *rng.pick(&[0, 0, 64])];
+        let mut sequence = rng.range(0, 4) as i64;
+        let is_mutable = rng.chance(0.75);
+        let flaw = match rng.range(0, if is_mutable { 18 } else { 6 }) {
             0 => {
                 value = [&b"997:"[..], &[b'v'; 997]].concat();
                 Some((ItemError::ValueTooLong(1_001), 205))
             }
             1 => {
-                value = format!("d1:b0:1:{}0:e", draws.pick(&['a', 'b'])).into_bytes();
+                value = format!("d1:b0:1:{}0:e", rng.pick(&['a', 'b'])).into_bytes();
                 Some((ItemError::NotCanonical, 203))
             }
             6 => {
@@ -49,7 +49,7 @@ impl Offer {
         };
         let mutable = is_mutable.then(|| {
             let signature = key.sign(&salt, sequence, Raw::parse(&value).expect("it is bencode"));
-            let cas = draws.chance(0.3).then(|| draws.range(0, 4) as i64);
+            let cas = rng.chance(0.3).then(|| rng.range(0, 4) as i64);
             let mut signed = SignedPut {
                 key: *key.public(),
                 salt,
@@ -59,7 +59,7 @@ impl Offer {
             };
             match flaw {
                 Some((ItemError::WrongSignature, _)) => {
-                    signed.signature[draws.range(0, 64) as usize] ^= 1
+                    signed.signature[rng.range(0, 64) as usize] ^= 1
                 }
                 // The neutral element of the curve.
                 Some((ItemError::UnusableKey, _)) => {
@@ -138,7 +138,7 @@ impl Offer {
     }
 
     /// Checks that a publisher and a reader notice the flaw, and that a reader notices a wrong or incomplete item.
-    fn check_verification(&self, key: &SecretKey, draws: &mut Draws) -> Checked {
+    fn check_verification(&self, key: &SecretKey, rng: &mut SeededRng) -> Checked {
         let (put, flaw) = (self.put(), self.flaw.map(|(error, _)| error));
         let request = Request::Put(self.request.clone());
         expect(
@@ -159,13 +159,13 @@ impl Offer {
         }
 
         let (mut item, mut target) = (self.item(None), self.target());
-        let expected = match draws.range(0, 8) {
+        let expected = match rng.range(0, 8) {
             0 => item.value.take().map(|_| ItemError::Missing("v")),
             1 => item.key.take().map(|_| ItemError::Missing("k")),
             2 => item.signature.take().map(|_| ItemError::Missing("sig")),
             3 => item.sequence.take().map(|_| ItemError::Missing("seq")),
             4 if flaw.is_none() => {
-                target = Id::new(random_bytes(draws));
+                target = Id::new(random_bytes(rng));
                 Some(ItemError::WrongTarget)
             }
             _ => None,
@@ -207,20 +207,20 @@ fn check_sweep(store: &mut ItemStore, model: &BTreeMap<Id, (Offer, u64)>, now: u
     Ok(())
 }
 
-pub fn check(draws: &mut Draws) -> Checked {
-    let key = SecretKey::from_seed(&random_bytes(draws));
+pub fn check(rng: &mut SeededRng) -> Checked {
+    let key = SecretKey::from_seed(&random_bytes(rng));
     let limits = ItemLimits {
-        lifetime: draws.range(2, 9) * SWEEP_INTERVAL / 2,
+        lifetime: rng.range(2, 9) * SWEEP_INTERVAL / 2,
         ..ItemLimits::default()
     };
     let mut store = ItemStore::default();
     let mut model = BTreeMap::<Id, (Offer, u64)>::new();
     let mut now = 0;
     for _ in 0..STEPS {
-        now += draws.range(0, 2) * SWEEP_INTERVAL / 2;
-        let offer = Offer::draw(&key, draws);
-        if offer.flaw.is_some() || draws.chance(0.3) {
-            offer.check_verification(&key, draws)?;
+        now += rng.range(0, 2) * SWEEP_INTERVAL / 2;
+        let offer = Offer::draw(&key, rng);
+        if offer.flaw.is_some() || rng.chance(0.3) {
+            offer.check_verification(&key, rng)?;
         }
         let target = offer.target();
         let rejection = offer.rejection(
@@ -247,14 +247,14 @@ pub fn check(draws: &mut Draws) -> Checked {
         }
 
         for (target, (stored, expiry)) in &model {
-            let known = draws.chance(0.5).then(|| draws.range(0, 4) as i64);
+            let known = rng.chance(0.5).then(|| rng.range(0, 4) as i64);
             expect(
                 "a stored item",
                 (now < *expiry).then(|| stored.item(known)),
                 store.get(now, *target, known),
             )?;
         }
-        if draws.chance(0.3) {
+        if rng.chance(0.3) {
             continue;
         }
         check_sweep(&mut store, &model, now)?;

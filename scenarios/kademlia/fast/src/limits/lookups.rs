@@ -7,7 +7,7 @@ use holdfast_kademlia::{
     item::SecretKey,
     krpc::{AnnouncedPort, Body, Call, Contact, ContactV4, Contacts, ErrorCode, Reply},
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::SocketAddrV4,
@@ -26,7 +26,7 @@ pub struct Sent {
     pub peer: usize,
     pub datagram: Vec<u8>,
     /// The number of responses that the node had received.
-    heard: usize,
+    received: usize,
 }
 
 impl Sent {
@@ -50,7 +50,7 @@ impl Sent {
         }
     }
 
-    pub fn answer(&self, body: Body<'_>) -> Vec<u8> {
+    pub fn response(&self, body: Body<'_>) -> Vec<u8> {
         let query = Message::decode(&self.datagram).expect("the node sends valid queries");
         let mut bytes = Vec::new();
         Message { body, ..query }.encode(&mut bytes);
@@ -64,14 +64,14 @@ pub struct Traffic {
     pub sent: Vec<Sent>,
     /// The time of each response, and the index of its query.
     received: Vec<(u64, usize)>,
-    pub took: u64,
+    pub elapsed: u64,
     pub events: Vec<Event<SocketAddrV4>>,
     pub finished: Option<Finished<SocketAddrV4>>,
 }
 
 /// Returns peers with private addresses, closest to `target` first.
-pub fn draw_contacts(count: u64, target: Id, draws: &mut Draws) -> Vec<ContactV4> {
-    let mut ids = Vec::from_iter((0..count).map(|_| Id::new(random_bytes(draws))));
+pub fn draw_contacts(count: u64, target: Id, rng: &mut SeededRng) -> Vec<ContactV4> {
+    let mut ids = Vec::from_iter((0..count).map(|_| Id::new(random_bytes(rng))));
     ids.sort_by_key(|id| id.distance(target));
     ids.into_iter()
         .zip(0..)
@@ -88,13 +88,13 @@ pub fn peer_address(peer: usize) -> SocketAddrV4 {
 
 impl Subject {
     /// Removes and returns the queries in the outbox.
-    pub fn take_sent(&mut self, at: u64, heard: usize) -> Vec<Sent> {
+    pub fn take_sent(&mut self, at: u64, received: usize) -> Vec<Sent> {
         let sent = Vec::from_iter(self.out.datagrams().map(|(to, datagram)| Sent {
             at,
             to,
             peer: to.ip().octets()[3].into(),
             datagram: datagram.to_vec(),
-            heard,
+            received,
         }));
         self.out.clear();
         sent
@@ -115,14 +115,14 @@ impl Subject {
             self.start(request, &[]);
         }
         for turn in 0..20_000 {
-            traffic.took = self.now - start;
+            traffic.elapsed = self.now - start;
             for event in self.out.events.drain(..) {
                 match event {
                     Event::Finished(finished) => traffic.finished = Some(*finished),
                     event => traffic.events.push(event),
                 }
             }
-            for sent in self.take_sent(traffic.took, traffic.received.len()) {
+            for sent in self.take_sent(traffic.elapsed, traffic.received.len()) {
                 pending.extend(
                     respond(&sent)
                         .map(|(latency, bytes)| ((self.now + latency, traffic.sent.len()), bytes)),
@@ -198,7 +198,7 @@ impl Store {
             Some(code) => Body::Error(ErrorCode::of(code).into()),
             None => Body::Reply(reply),
         };
-        Some((peer.latency, sent.answer(body)))
+        Some((peer.latency, sent.response(body)))
     }
 
     /// Checks the arguments of a store request. A peer that missed an update is asked to replace the version that it has.
@@ -207,10 +207,10 @@ impl Store {
         match (sent.call(), &self.request) {
             (Call::Put(put), _) => {
                 let cas = self.signed().and_then(|signed| signed.cas);
-                let mut heard = traffic.received[..sent.heard]
+                let mut received = traffic.received[..sent.received]
                     .iter()
                     .map(|(_, query)| self.peers[traffic.sent[*query].peer].version);
-                let is_behind = (self.own_version == cas || heard.any(|version| version == cas))
+                let is_behind = (self.own_version == cas || received.any(|version| version == cas))
                     && peer.version.is_some()
                     && peer.version < cas;
                 let expected = (
@@ -288,7 +288,7 @@ impl Store {
             (stored, Vec::from_iter(rejections)),
             (finished.stored, reported),
         )?;
-        let found = stores.first().map_or(traffic.took, |sent| sent.at);
+        let found = stores.first().map_or(traffic.elapsed, |sent| sent.at);
         expect(
             "the durations of the search and of the lookup",
             (found, found + longest),
@@ -354,13 +354,13 @@ impl Store {
     }
 }
 
-fn draw_request(is_put: bool, key: &SecretKey, draws: &mut Draws) -> Request {
+fn draw_request(is_put: bool, key: &SecretKey, rng: &mut SeededRng) -> Request {
     if is_put {
         let value = b"i1e".to_vec();
         let signature = key
             .sign(b"", SEQUENCE, Raw::parse(&value).expect("it is bencode"))
             .expect("the item is valid");
-        let cas = draws.chance(0.8).then(|| draws.range(2, 5) as i64);
+        let cas = rng.chance(0.8).then(|| rng.range(2, 5) as i64);
         let signed = SignedPut {
             key: *key.public(),
             salt: Vec::new(),
@@ -374,38 +374,38 @@ fn draw_request(is_put: bool, key: &SecretKey, draws: &mut Draws) -> Request {
         })
     } else {
         let (info_hash, port) = (
-            Id::new(random_bytes(draws)),
-            NonZeroU16::new(draws.range(0, 2) as u16),
+            Id::new(random_bytes(rng)),
+            NonZeroU16::new(rng.range(0, 2) as u16),
         );
         Request::Announce {
             info_hash,
             port,
-            is_seed: draws.chance(0.5),
+            is_seed: rng.chance(0.5),
         }
     }
 }
 
-pub fn check_store(draws: &mut Draws) -> Checked {
-    let is_put = draws.chance(0.7);
-    let key = SecretKey::from_seed(&random_bytes(draws));
-    let request = draw_request(is_put, &key, draws);
-    let k = draws.range(2, 7) as usize;
+pub fn check_store(rng: &mut SeededRng) -> Checked {
+    let is_put = rng.chance(0.7);
+    let key = SecretKey::from_seed(&random_bytes(rng));
+    let request = draw_request(is_put, &key, rng);
+    let k = rng.range(2, 7) as usize;
     let contacts = draw_contacts(
-        draws.range(7, 14),
+        rng.range(7, 14),
         request.target().expect("the request is valid"),
-        draws,
+        rng,
     );
     let peers = Vec::from_iter(contacts.iter().map(|_| {
-        let version = draws.chance(0.7).then(|| draws.range(1, 7) as i64);
-        let length = *draws.pick(&[1, 8, 22, 23, 64]);
+        let version = rng.chance(0.7).then(|| rng.range(1, 7) as i64);
+        let length = *rng.pick(&[1, 8, 22, 23, 64]);
         Peer {
-            latency: draws.range(1, 15) * MS,
-            token: draws
+            latency: rng.range(1, 15) * MS,
+            token: rng
                 .chance(0.8)
-                .then(|| random_bytes::<64>(draws)[..length].to_vec()),
+                .then(|| random_bytes::<64>(rng)[..length].to_vec()),
             version,
-            has_same: is_put && version == Some(SEQUENCE) && draws.chance(0.7),
-            rejection: *draws.pick(&[
+            has_same: is_put && version == Some(SEQUENCE) && rng.chance(0.7),
+            rejection: *rng.pick(&[
                 None,
                 None,
                 None,
@@ -420,17 +420,17 @@ pub fn check_store(draws: &mut Draws) -> Checked {
     let mut subject = Subject::new(
         Config {
             k,
-            alpha: draws.range(1, 4) as usize,
+            alpha: rng.range(1, 4) as usize,
             ..Config::default()
         },
-        draws,
+        rng,
     );
     subject.node.listens_at(PORT);
     subject
         .node
         .adopt(subject.now, contacts[contacts.len() - 1]);
 
-    let own_version = (is_put && draws.chance(0.5)).then(|| draws.range(2, 5) as i64);
+    let own_version = (is_put && rng.chance(0.5)).then(|| rng.range(2, 5) as i64);
     if let Some(sequence) = own_version {
         subject.put_version(&key, sequence);
     }
@@ -454,26 +454,26 @@ pub fn check_store(draws: &mut Draws) -> Checked {
 }
 
 /// Checks the schedule of a lookup whose contacts are all silent: each is queried twice, alpha at a time.
-pub fn check_timeouts(draws: &mut Draws) -> Checked {
-    let (alpha, target) = (draws.range(1, 4), Id::new(random_bytes(draws)));
-    let contacts = draw_contacts(draws.range(1, 2 * alpha + 1), target, draws);
+pub fn check_timeouts(rng: &mut SeededRng) -> Checked {
+    let (alpha, target) = (rng.range(1, 4), Id::new(random_bytes(rng)));
+    let contacts = draw_contacts(rng.range(1, 2 * alpha + 1), target, rng);
     let mut subject = Subject::new(
         Config {
             alpha: alpha as usize,
             ..Config::default()
         },
-        draws,
+        rng,
     );
     for contact in &contacts {
         subject.node.adopt(subject.now, *contact);
     }
     let mut timeout = SECOND;
-    if draws.chance(0.8) {
-        let latency = draws.range(1, 40) * 20 * MS;
+    if rng.chance(0.8) {
+        let latency = rng.range(1, 40) * 20 * MS;
         let respond = |sent: &Sent| {
             Some((
                 latency,
-                sent.answer(Body::Reply(Reply::new(contacts[sent.peer].id))),
+                sent.response(Body::Reply(Reply::new(contacts[sent.peer].id))),
             ))
         };
         subject.drive(Some(Request::FindNode { target }), respond);
@@ -505,16 +505,16 @@ pub fn check_timeouts(draws: &mut Draws) -> Checked {
 }
 
 /// Checks that a joining node looks up its own id, and then one id in each of the other buckets.
-pub fn check_join(draws: &mut Draws) -> Checked {
+pub fn check_join(rng: &mut SeededRng) -> Checked {
     let mut subject = Subject::new(
         Config {
-            k: draws.range(2, 5) as usize,
+            k: rng.range(2, 5) as usize,
             ..Config::default()
         },
-        draws,
+        rng,
     );
     let own = subject.node.id();
-    let contacts = draw_contacts(draws.range(5, 30), own, draws);
+    let contacts = draw_contacts(rng.range(5, 30), own, rng);
     subject.node.join(
         subject.now,
         &[contacts[contacts.len() - 1].address],
@@ -526,7 +526,7 @@ pub fn check_join(draws: &mut Draws) -> Checked {
             nodes: Some(Contacts::from(&contacts[..])),
             ..Reply::new(contacts[sent.peer].id)
         };
-        Some((MS, sent.answer(Body::Reply(reply))))
+        Some((MS, sent.response(Body::Reply(reply))))
     });
     let mut seen = BTreeSet::new();
     let targets = traffic

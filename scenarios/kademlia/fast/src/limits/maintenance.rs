@@ -8,10 +8,10 @@ use super::{
     server::encode,
 };
 use holdfast_kademlia::{
-    Config, Heard, Message,
+    Config, ContactOutcome, Message,
     krpc::{Body, Call, ContactV4, Contacts, ErrorCode, Query, Reply},
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 const NODES: u32 = 8;
@@ -90,18 +90,19 @@ impl Network {
                         ..Reply::new(contact.id)
                     });
                     let was_deserted = table.is_deserted();
-                    let heard = table.heard(now, *contact, None, self.subject.node.config());
-                    if was_deserted || heard == Heard::Entered {
+                    let outcome =
+                        table.record_response(now, *contact, None, self.subject.node.config());
+                    if was_deserted || outcome == ContactOutcome::Entered {
                         self.backoff = MIN_BACKOFF;
                     }
-                    if let Heard::Spare(questionable) = heard {
+                    if let ContactOutcome::Spare(questionable) = outcome {
                         questionable
                     } else {
                         None
                     }
                 }
             };
-            self.subject.receive(sent.to, &sent.answer(body));
+            self.subject.receive(sent.to, &sent.response(body));
             self.verified.insert(sent.peer, now);
             if self.is_sparse() {
                 self.bootstrap_at.get_or_insert(now + self.backoff);
@@ -244,24 +245,24 @@ impl Network {
     }
 }
 
-fn check_node(choices: &mut Choices, draws: &mut Draws) -> Checked {
-    let k = draws.range(2, 4) as usize;
-    let alpha = draws.range(1, k as u64 + 1) as usize;
+fn check_node(choices: &mut Choices, rng: &mut SeededRng) -> Checked {
+    let k = rng.range(2, 4) as usize;
+    let alpha = rng.range(1, k as u64 + 1) as usize;
     let mut subject = Subject::new(
         Config {
             k,
             alpha,
             ..Config::default()
         },
-        draws,
+        rng,
     );
     let own = subject.node.id();
-    let contacts = draw_contacts(draws.magnitude(2, 24), own, draws);
+    let contacts = draw_contacts(rng.magnitude(2, 24), own, rng);
     let created = subject.now;
-    subject.node.adopt(created, *draws.pick(&contacts));
+    subject.node.adopt(created, *rng.pick(&contacts));
     // An odd delay keeps the bootstrap timer from coinciding with the first periodic self-lookup.
-    subject.now += draws.range(0, SECOND) | 1;
-    let has_joined = draws.chance(0.7);
+    subject.now += rng.range(0, SECOND) | 1;
+    let has_joined = rng.chance(0.7);
     if has_joined {
         subject.join(&[peer_address(SEED)]);
     }
@@ -281,23 +282,23 @@ fn check_node(choices: &mut Choices, draws: &mut Draws) -> Checked {
 
     let count = network.contacts.len();
     for _ in 0..TIMERS {
-        if draws.chance(0.1) {
-            let share = *draws.pick(&[0.0, 0.3, 0.7, 1.0]);
-            network.failing = (0..count).filter(|_| draws.chance(share)).collect();
+        if rng.chance(0.1) {
+            let share = *rng.pick(&[0.0, 0.3, 0.7, 1.0]);
+            network.failing = (0..count).filter(|_| rng.chance(share)).collect();
         }
         network.check_timer(choices)?;
-        if draws.chance(0.5) {
-            network.check_visit(draws.range(0, count as u64) as usize)?;
+        if rng.chance(0.5) {
+            network.check_visit(rng.range(0, count as u64) as usize)?;
         }
     }
     Ok(())
 }
 
-pub fn check(draws: &mut Draws) -> Checked {
+pub fn check(rng: &mut SeededRng) -> Checked {
     let mut choices = Choices::default();
     for _ in 0..NODES {
         let first = choices.jitters.len();
-        check_node(&mut choices, draws)?;
+        check_node(&mut choices, rng)?;
         // The first interval has no jitter.
         choices
             .jitters

@@ -9,7 +9,7 @@ use holdfast_kademlia::{
         MutablePut, Peers, Put, Query, Reply, Samples, Scrape, Want,
     },
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use std::{
     net::{IpAddr, SocketAddr, SocketAddrV6},
     num::NonZeroU16,
@@ -277,7 +277,7 @@ impl<'a> Fields<'a> {
     }
 }
 
-fn draw_field(key: &str, draws: &mut Draws) -> Term {
+fn draw_field(key: &str, rng: &mut SeededRng) -> Term {
     let lengths: &[u64] = match key {
         "id" | "target" | "info_hash" => &[20],
         "k" => &[32],
@@ -289,53 +289,53 @@ fn draw_field(key: &str, draws: &mut Draws) -> Term {
         "nodes" | "nodes6" | "samples" => &[0, 26, 40, 76],
         "want" => {
             return Term::List(
-                (0..draws.range(0, 4))
-                    .map(|_| Term::text(draws.pick::<&str>(&["n4", "n6", "n8"])))
+                (0..rng.range(0, 4))
+                    .map(|_| Term::text(rng.pick::<&str>(&["n4", "n6", "n8"])))
                     .collect(),
             );
         }
         "e" => {
             let mut terms = vec![
-                Term::number(draws.range(200, 210)),
-                Term::draw(0, draws),
-                Term::draw(0, draws),
+                Term::number(rng.range(200, 210)),
+                Term::draw(0, rng),
+                Term::draw(0, rng),
             ];
-            terms.truncate(draws.range(1, 4) as usize);
+            terms.truncate(rng.range(1, 4) as usize);
             return Term::List(terms);
         }
-        "port" | "interval" => return Term::number(*draws.pick(&[1, 21_600, 21_601, 65_535])),
-        _ => return Term::number(draws.range(0, 3)),
+        "port" | "interval" => return Term::number(*rng.pick(&[1, 21_600, 21_601, 65_535])),
+        _ => return Term::number(rng.range(0, 3)),
     };
-    Term::random(*draws.pick(lengths), draws)
+    Term::random(*rng.pick(lengths), rng)
 }
 
 /// Draws the required fields and some of the optional ones. Both are lists of keys, separated by spaces.
-fn draw_fields(required: &str, optional: &str, draws: &mut Draws) -> Entries {
-    let mut keys = Vec::from_iter(optional.split_whitespace().filter(|_| draws.chance(0.6)));
+fn draw_fields(required: &str, optional: &str, rng: &mut SeededRng) -> Entries {
+    let mut keys = Vec::from_iter(optional.split_whitespace().filter(|_| rng.chance(0.6)));
     keys.extend(required.split_whitespace());
     keys.into_iter()
-        .map(|key| (key.into(), draw_field(key, draws)))
+        .map(|key| (key.into(), draw_field(key, rng)))
         .collect()
 }
 
 /// Removes, repeats, resizes or replaces one field.
-fn damage(entries: &mut Entries, draws: &mut Draws) {
-    let at = draws.range(0, entries.len() as u64) as usize;
-    match (draws.range(0, 7), entries[at].1.clone()) {
+fn corrupt(entries: &mut Entries, rng: &mut SeededRng) {
+    let at = rng.range(0, entries.len() as u64) as usize;
+    match (rng.range(0, 7), entries[at].1.clone()) {
         (0, _) => drop(entries.remove(at)),
         (1, _) => entries.push(entries[at].clone()),
         (2..5, Term::Bytes(bytes)) => entries[at].1 = Term::Bytes([bytes, vec![b'x']].concat()),
         (2..5, Term::Integer(_)) => {
-            entries[at].1 = Term::number(*draws.pick(&[-1, 0, 65_536, 65_537, 1_i128 << 63]))
+            entries[at].1 = Term::number(*rng.pick(&[-1, 0, 65_536, 65_537, 1_i128 << 63]))
         }
-        _ => entries[at].1 = Term::draw(1, draws),
+        _ => entries[at].1 = Term::draw(1, rng),
     }
 }
 
-fn draw_message(draws: &mut Draws) -> Entries {
+fn draw_message(rng: &mut SeededRng) -> Entries {
     let (kind, method) = (
-        *draws.pick(&["q", "q", "q", "q", "r", "r", "e"]),
-        *draws.pick(&METHODS),
+        *rng.pick(&["q", "q", "q", "q", "r", "r", "e"]),
+        *rng.pick(&METHODS),
     );
     let (required, optional) = match (kind, method) {
         ("r", _) => (
@@ -344,7 +344,7 @@ fn draw_message(draws: &mut Draws) -> Entries {
         ),
         (_, "get_peers") => ("id info_hash", "want noseed scrape"),
         (_, "announce_peer") => ("id info_hash port token", "implied_port seed"),
-        (_, "put") => *draws.pick(&[
+        (_, "put") => *rng.pick(&[
             ("id token", ""),
             ("id token k seq sig", "salt cas"),
             ("id token k seq sig", "salt cas"),
@@ -352,16 +352,16 @@ fn draw_message(draws: &mut Draws) -> Entries {
         (_, "vote") => ("id", "target info_hash want"),
         _ => ("id target", "want seq"),
     };
-    let mut inner = draw_fields(required, optional, draws);
+    let mut inner = draw_fields(required, optional, rng);
     if method == "put" {
-        inner.push((b"v".to_vec(), Term::random(*draws.pick(&[3, 996]), draws)));
+        inner.push((b"v".to_vec(), Term::random(*rng.pick(&[3, 996]), rng)));
     }
-    let mut outer = draw_fields(if kind == "e" { "t e" } else { "t" }, "v ip ro", draws);
-    let place = draws.range(0, 5);
-    if place < 3 {
-        damage(&mut inner, draws);
+    let mut outer = draw_fields(if kind == "e" { "t e" } else { "t" }, "v ip ro", rng);
+    let slot = rng.range(0, 5);
+    if slot < 3 {
+        corrupt(&mut inner, rng);
     }
-    draws.shuffle(&mut inner);
+    rng.shuffle(&mut inner);
     outer.push((b"y".to_vec(), Term::text(kind)));
     match kind {
         "q" => outer.extend([
@@ -371,15 +371,15 @@ fn draw_message(draws: &mut Draws) -> Entries {
         "r" => outer.push((b"r".to_vec(), Term::Dictionary(inner))),
         _ => {}
     }
-    if place == 3 {
-        damage(&mut outer, draws);
+    if slot == 3 {
+        corrupt(&mut outer, rng);
     }
-    draws.shuffle(&mut outer);
+    rng.shuffle(&mut outer);
     outer
 }
 
-fn check_decoding(draws: &mut Draws) -> Checked {
-    let entries = draw_message(draws);
+fn check_decoding(rng: &mut SeededRng) -> Checked {
+    let entries = draw_message(rng);
     let fields = Fields(&entries);
     let term = fields
         .fields("a")
@@ -388,7 +388,7 @@ fn check_decoding(draws: &mut Draws) -> Checked {
     let value = term.map(Term::encode).unwrap_or_default();
     let datagram = Term::Dictionary(entries.clone()).encode();
     let expected = fields.message(Raw::parse(&value).ok());
-    let actual = Message::decode(&datagram).map_err(|malformed| match malformed.answer()?.body {
+    let actual = Message::decode(&datagram).map_err(|malformed| match malformed.response()?.body {
         Body::Error(error) => Some(error.code.number()),
         _ => None,
     });
@@ -418,8 +418,8 @@ fn check_decoding(draws: &mut Draws) -> Checked {
     )?;
     if matches!(message.body, Body::Query(_)) {
         let plain = encoded.len();
-        let nearby = plain + draws.magnitude(1, 120) as usize - 1;
-        let length = *draws.pick(&[0, nearby, nearby, nearby, 2_048, 2_049]);
+        let nearby = plain + rng.magnitude(1, 120) as usize - 1;
+        let length = *rng.pick(&[0, nearby, nearby, nearby, 2_048, 2_049]);
         encoded.clear();
         message.encode_padded(length, &mut encoded);
         let allowed = if length <= plain {
@@ -449,15 +449,13 @@ fn compact(address: SocketAddr) -> Vec<u8> {
 }
 
 /// Encodes peers as a list with one invalid element or, for IPv4, packed into one string.
-fn draw_values(strings: &[Vec<u8>], is_v4: bool, draws: &mut Draws) -> Term {
+fn draw_values(strings: &[Vec<u8>], is_v4: bool, rng: &mut SeededRng) -> Term {
     let mut terms = Vec::from_iter(strings.iter().cloned().map(Term::Bytes));
     terms.insert(
         0,
-        draws
-            .pick(&[Term::number(6), Term::text("1234567")])
-            .clone(),
+        rng.pick(&[Term::number(6), Term::text("1234567")]).clone(),
     );
-    match draws.range(0, 3) {
+    match rng.range(0, 3) {
         0 if is_v4 => Term::Bytes(strings.concat()),
         1 if is_v4 && strings.len() != 3 => Term::List(vec![Term::Bytes(strings.concat())]),
         _ => Term::List(terms),
@@ -466,10 +464,10 @@ fn draw_values(strings: &[Vec<u8>], is_v4: bool, draws: &mut Draws) -> Term {
 
 /// Checks that the contacts and peers of a response are read, except for those that cannot be contacted.
 fn check_lists<A: Endpoint>(
-    draw_address: fn(&mut Draws) -> (A, bool),
-    draws: &mut Draws,
+    draw_address: fn(&mut SeededRng) -> (A, bool),
+    rng: &mut SeededRng,
 ) -> Checked {
-    let all = Vec::from_iter((0..draws.range(0, 7)).map(|_| draw_address(draws)));
+    let all = Vec::from_iter((0..rng.range(0, 7)).map(|_| draw_address(rng)));
     let usable = all
         .iter()
         .map(|(address, is_host)| (*address, *is_host, (*address).into()));
@@ -482,8 +480,8 @@ fn check_lists<A: Endpoint>(
             .iter()
             .flat_map(|bytes| [&[7_u8; 20][..], bytes].concat()),
     );
-    nodes.extend(vec![7_u8; draws.range(0, 26) as usize]);
-    let values = draw_values(&strings, A::LEN == 6, draws);
+    nodes.extend(vec![7_u8; rng.range(0, 26) as usize]);
+    let values = draw_values(&strings, A::LEN == 6, rng);
     let dictionary = |entries: [(&str, Term); 3]| {
         Term::Dictionary(
             entries
@@ -493,7 +491,7 @@ fn check_lists<A: Endpoint>(
     };
     let key = if A::LEN == 6 { "nodes" } else { "nodes6" };
     let returns = dictionary([
-        ("id", Term::random(20, draws)),
+        ("id", Term::random(20, rng)),
         (key, Term::Bytes(nodes)),
         ("values", values),
     ]);
@@ -526,7 +524,7 @@ fn check_lists<A: Endpoint>(
 }
 
 /// Checks that a response that is too long loses as few peers or contacts as possible.
-fn check_shortening<A: Endpoint>(hosts: &[A], draws: &mut Draws) -> Checked {
+fn check_shortening<A: Endpoint>(hosts: &[A], rng: &mut SeededRng) -> Checked {
     let contacts = Vec::from_iter(hosts.iter().map(|address| Contact {
         id: Id::MAX,
         address: *address,
@@ -542,19 +540,19 @@ fn check_shortening<A: Endpoint>(hosts: &[A], draws: &mut Draws) -> Checked {
         response(peers, hosts.len()).encode(&mut bytes);
         bytes
     };
-    let peers = *draws.pick(&[0, 2, hosts.len() - 1, hosts.len()]);
+    let peers = *rng.pick(&[0, 2, hosts.len() - 1, hosts.len()]);
     let limit = encode(peers).len()
         - if peers == 0 {
             2
         } else {
-            draws.range(0, 3) as usize
+            rng.range(0, 3) as usize
         };
     let expected = (0..=hosts.len())
         .rev()
         .map(encode)
         .find(|bytes| bytes.len() <= limit + 1);
-    let (whole, mut bytes) = (response(hosts.len(), hosts.len()), vec![0]);
-    let fits = whole.encode_within(limit, &mut bytes).is_ok();
+    let (full, mut bytes) = (response(hosts.len(), hosts.len()), vec![0]);
+    let fits = full.encode_within(limit, &mut bytes).is_ok();
     expect(
         "a shortened response",
         (expected.is_some(), expected.unwrap_or(vec![0])),
@@ -563,25 +561,25 @@ fn check_shortening<A: Endpoint>(hosts: &[A], draws: &mut Draws) -> Checked {
 
     let size = 20 + A::LEN;
     let excess =
-        size * draws.range(1, hosts.len() as u64 + 1) as usize + draws.range(0, 3) as usize - 1;
-    let kept = (0..=hosts.len())
+        size * rng.range(1, hosts.len() as u64 + 1) as usize + rng.range(0, 3) as usize - 1;
+    let retained = (0..=hosts.len())
         .rev()
-        .find(|kept| (hosts.len() - kept) * size >= excess);
+        .find(|retained| (hosts.len() - retained) * size >= excess);
     expect(
         "a response without its last contacts",
-        kept.map(|kept| response(hosts.len(), kept)),
-        whole.without_contacts(excess),
+        retained.map(|retained| response(hosts.len(), retained)),
+        full.without_contacts(excess),
     )
 }
 
-pub fn check(draws: &mut Draws) -> Checked {
-    (0..MESSAGES).try_for_each(|_| check_decoding(draws))?;
+pub fn check(rng: &mut SeededRng) -> Checked {
+    (0..MESSAGES).try_for_each(|_| check_decoding(rng))?;
     let v4 = [1, 2, 3, 4].map(|source| address(source, 1));
     let v6 = [1, 2, 3, 4].map(|port| SocketAddrV6::new([0x20_u8; 16].into(), port, 0, 0));
     (0..MESSAGES / 50).try_for_each(|_| {
-        check_lists(swarms::draw_v4, draws)?;
-        check_lists(swarms::draw_v6, draws)?;
-        check_shortening(&v4, draws)?;
-        check_shortening(&v6, draws)
+        check_lists(swarms::draw_v4, rng)?;
+        check_lists(swarms::draw_v6, rng)?;
+        check_shortening(&v4, rng)?;
+        check_shortening(&v6, rng)
     })
 }

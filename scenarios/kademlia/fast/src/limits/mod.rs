@@ -23,7 +23,7 @@ use holdfast_kademlia::{
 };
 use holdfast_sim::{
     check::Violation,
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     overlay::{BEGIN, Chance},
 };
 use holdfast_worker::machine::mismatch;
@@ -45,35 +45,35 @@ type Checked<T = ()> = Result<T, Violation>;
 
 pub fn check(seed: u64) -> Checked {
     for round in 0..ROUNDS {
-        let mut draws = Draws::new(seed, Domain::Scenario, FIRST_ROUND + round);
-        stores::check_items(&mut draws)?;
-        stores::check_torrents(&mut draws)?;
-        rates::check(&mut draws)?;
-        queries::check(&mut draws)?;
+        let mut rng = SeededRng::new(seed, Domain::Scenario, FIRST_ROUND + round);
+        stores::check_items(&mut rng)?;
+        stores::check_torrents(&mut rng)?;
+        rates::check(&mut rng)?;
+        queries::check(&mut rng)?;
     }
     Ok(())
 }
 
 /// Checks the parts of a node against their models.
 pub fn check_models(seed: u64) -> Checked {
-    let stream = |number| Draws::new(seed, Domain::Scenario, FIRST_ROUND + ROUNDS + number);
+    let stream = |number| SeededRng::new(seed, Domain::Scenario, FIRST_ROUND + ROUNDS + number);
     items::check(&mut stream(0))?;
     swarms::check(swarms::draw_v4, &mut stream(1))?;
     swarms::check(swarms::draw_v6, &mut stream(2))?;
     terms::check(&mut stream(3))?;
     messages::check(&mut stream(4))?;
     formats::check(&mut stream(5))?;
-    let draws = &mut stream(6);
+    let rng = &mut stream(6);
     (0..ROUNDS).try_for_each(|_| {
-        table::check(draws)?;
-        lookups::check_store(draws)?;
-        lookups::check_store(draws)?;
-        lookups::check_timeouts(draws)?;
-        lookups::check_join(draws)?;
-        server::check_contacts(draws)?;
-        server::check_announces(draws)?;
-        server::check_verified(draws)?;
-        server::check_bootstrap(draws)
+        table::check(rng)?;
+        lookups::check_store(rng)?;
+        lookups::check_store(rng)?;
+        lookups::check_timeouts(rng)?;
+        lookups::check_join(rng)?;
+        server::check_contacts(rng)?;
+        server::check_announces(rng)?;
+        server::check_verified(rng)?;
+        server::check_bootstrap(rng)
     })?;
     search::check(&mut stream(7))?;
     values::check(&mut stream(8))?;
@@ -81,8 +81,8 @@ pub fn check_models(seed: u64) -> Checked {
     resources::check(&mut stream(10))
 }
 
-fn random_bytes<const N: usize>(draws: &mut Draws) -> [u8; N] {
-    std::array::from_fn(|_| draws.bits() as u8)
+fn random_bytes<const N: usize>(rng: &mut SeededRng) -> [u8; N] {
+    std::array::from_fn(|_| rng.bits() as u8)
 }
 
 fn expect<T: PartialEq + Debug>(subject: &str, expected: T, actual: T) -> Checked {
@@ -114,8 +114,8 @@ struct Subject {
 }
 
 impl Subject {
-    fn new(config: Config, draws: &mut Draws) -> Subject {
-        let mut rng = Chance::new(draws.bits(), 0, 0);
+    fn new(config: Config, test_rng: &mut SeededRng) -> Subject {
+        let mut rng = Chance::new(test_rng.bits(), 0, 0);
         let node = Node::new(Id::random(&mut rng), Arc::new(config), BEGIN, &mut rng);
         Subject {
             node,

@@ -2,11 +2,11 @@
 
 use super::{Checked, SECOND, Subject, address, expect};
 use holdfast_kademlia::{
-    Config, Event, Id, LookupId, Message, Refused, Request,
+    Config, Event, Id, LookupError, LookupId, Message, Request,
     krpc::{Body, Call, Contacts, Reply},
     pace::Pace,
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::SocketAddr,
@@ -101,7 +101,7 @@ impl Network {
         }
     }
 
-    fn start(&mut self) -> Result<(LookupId, Id), Refused> {
+    fn start(&mut self) -> Result<(LookupId, Id), LookupError> {
         let Subject {
             node,
             now,
@@ -114,7 +114,7 @@ impl Network {
     }
 
     /// Starts as many lookups as are allowed, and cancels some. The others must finish as early as the pace allows.
-    fn look_up(&mut self, factor: u64, draws: &mut Draws) -> Checked {
+    fn look_up(&mut self, factor: u64, rng: &mut SeededRng) -> Checked {
         let mut lookups = BTreeMap::from_iter((0..LOOKUPS).flat_map(|_| self.start()));
         expect(
             "the number of concurrent lookups",
@@ -132,7 +132,7 @@ impl Network {
 
         let early = finished(&self.events);
         let cancelled = BTreeMap::from_iter(
-            lookups.extract_if(.., |lookup, _| !early.contains(lookup) && draws.chance(0.3)),
+            lookups.extract_if(.., |lookup, _| !early.contains(lookup) && rng.chance(0.3)),
         );
         for lookup in cancelled.keys() {
             let results = [(); 2].map(|()| self.subject.node.cancel(*lookup));
@@ -206,9 +206,9 @@ impl Network {
     }
 }
 
-pub fn check(draws: &mut Draws) -> Checked {
-    let version = *draws.pick(&[None, Some(VERSION), Some(VERSION)]);
-    let peer_version = *draws.pick(&[None, Some(VERSION), Some(*b"LT\x02\0")]);
+pub fn check(rng: &mut SeededRng) -> Checked {
+    let version = *rng.pick(&[None, Some(VERSION), Some(VERSION)]);
+    let peer_version = *rng.pick(&[None, Some(VERSION), Some(*b"LT\x02\0")]);
     let factor = if version.is_some() && version == peer_version {
         10
     } else {
@@ -222,7 +222,7 @@ pub fn check(draws: &mut Draws) -> Checked {
         version,
         ..Config::default()
     };
-    let mut subject = Subject::new(config, draws);
+    let mut subject = Subject::new(config, rng);
     let peers = Vec::from_iter((0..PEERS).map(|source| address(source, 1)));
     subject
         .node
@@ -240,13 +240,13 @@ pub fn check(draws: &mut Draws) -> Checked {
     };
 
     for _ in 0..2 {
-        let share = draws.unit();
+        let share = rng.unit();
         network.sightings = peers
             .iter()
-            .map(|_| address(100 + u8::from(draws.chance(share)), 1).into())
+            .map(|_| address(100 + u8::from(rng.chance(share)), 1).into())
             .collect();
         network.run(30 * SECOND);
-        network.look_up(factor, draws)?;
+        network.look_up(factor, rng)?;
     }
     network.check_rename()?;
     network.check_pace(factor)?;

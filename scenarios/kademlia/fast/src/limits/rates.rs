@@ -2,21 +2,21 @@
 
 use super::{Checked, MS, SECOND, Subject, address, expect};
 use holdfast_kademlia::{Config, SWEEP_INTERVAL, krpc::Call, limiter::RateLimits};
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 
-pub fn check(draws: &mut Draws) -> Checked {
-    check_one_source(draws)?;
-    check_many_sources(draws)?;
-    check_bytes(draws)
+pub fn check(rng: &mut SeededRng) -> Checked {
+    check_one_source(rng)?;
+    check_many_sources(rng)?;
+    check_bytes(rng)
 }
 
-fn subject(rates: RateLimits, draws: &mut Draws) -> Subject {
+fn subject(rates: RateLimits, rng: &mut SeededRng) -> Subject {
     Subject::new(
         Config {
             rates,
             ..Config::default()
         },
-        draws,
+        rng,
     )
 }
 
@@ -30,22 +30,22 @@ impl Subject {
     }
 }
 
-fn check_one_source(draws: &mut Draws) -> Checked {
+fn check_one_source(rng: &mut SeededRng) -> Checked {
     let rates = RateLimits {
-        queries_per_second: *draws.pick(&[1, 2, 5]),
-        query_burst: draws.range(1, 5) as u32,
-        block: *draws.pick(&[0, 3 * SECOND]),
+        queries_per_second: *rng.pick(&[1, 2, 5]),
+        query_burst: rng.range(1, 5) as u32,
+        block: *rng.pick(&[0, 3 * SECOND]),
         sources: 1,
         ..RateLimits::NONE
     };
-    let mut subject = subject(rates, draws);
+    let mut subject = subject(rates, rng);
     // A token bucket whose content is measured in the time that it takes to refill.
     let token = SECOND / u64::from(rates.queries_per_second);
     let capacity = token * u64::from(rates.query_burst);
     let (mut content, mut blocked_until) = (capacity, 0);
 
     for _ in 0..40 {
-        let pause = *draws.pick(&[0, 0, 0, token - MS, token, rates.block]);
+        let pause = *rng.pick(&[0, 0, 0, token - MS, token, rates.block]);
         subject.now += pause;
         content = capacity.min(content + pause);
         let is_blocked = subject.now < blocked_until;
@@ -57,7 +57,7 @@ fn check_one_source(draws: &mut Draws) -> Checked {
         }
 
         // An invalid query counts too, and gets an error.
-        let response = if draws.chance(0.2) {
+        let response = if rng.chance(0.2) {
             subject.exchange(
                 address(0, 1),
                 format!("d1:ad2:id20:{:20}e1:q9:find_node1:t1:t1:y1:qe", "").as_bytes(),
@@ -74,8 +74,8 @@ fn check_one_source(draws: &mut Draws) -> Checked {
     Ok(())
 }
 
-fn check_many_sources(draws: &mut Draws) -> Checked {
-    let tracked = draws.range(1, 5) as u8;
+fn check_many_sources(rng: &mut SeededRng) -> Checked {
+    let tracked = rng.range(1, 5) as u8;
     let rates = RateLimits {
         queries_per_second: 1,
         query_burst: 5,
@@ -83,7 +83,7 @@ fn check_many_sources(draws: &mut Draws) -> Checked {
         others_per_second: 2,
         ..RateLimits::NONE
     };
-    let mut subject = subject(rates, draws);
+    let mut subject = subject(rates, rng);
     expect(
         &format!("the responses to 20 sources with {rates:?}"),
         usize::from(tracked) + 2,
@@ -99,17 +99,17 @@ fn check_many_sources(draws: &mut Draws) -> Checked {
     )
 }
 
-fn check_bytes(draws: &mut Draws) -> Checked {
-    let size = subject(RateLimits::NONE, draws)
+fn check_bytes(rng: &mut SeededRng) -> Checked {
+    let size = subject(RateLimits::NONE, rng)
         .call(address(0, 1), Call::Ping)
         .len();
-    let count = draws.range(1, 6) as usize;
+    let count = rng.range(1, 6) as usize;
     let rates = RateLimits {
         bytes_per_second: 100,
         byte_burst: (count * size + size / 2) as u32,
         ..RateLimits::NONE
     };
-    let mut subject = subject(rates, draws);
+    let mut subject = subject(rates, rng);
     expect(
         &format!("the responses of {size} bytes with {rates:?}"),
         count,

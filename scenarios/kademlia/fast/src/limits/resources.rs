@@ -11,7 +11,7 @@ use holdfast_kademlia::{
     krpc::{Body, Call, Contact, ContactV4, ErrorCode, REPLY_LIMIT_BYTES},
     limiter::{Limiter, RateLimits},
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use std::collections::{BTreeMap, BTreeSet};
 
 fn at_most(subject: &str, limit: usize, actual: usize) -> Checked {
@@ -19,17 +19,17 @@ fn at_most(subject: &str, limit: usize, actual: usize) -> Checked {
 }
 
 /// Checks that lookups fail at once, instead of waiting forever, when no query can be sent.
-fn check_queries(draws: &mut Draws) -> Checked {
+fn check_queries(rng: &mut SeededRng) -> Checked {
     let mut subject = Subject::new(
         Config {
             k: 32,
             alpha: 32,
             ..Config::default()
         },
-        draws,
+        rng,
     );
-    let target = Id::new(random_bytes(draws));
-    let contacts = draw_contacts(32, target, draws);
+    let target = Id::new(random_bytes(rng));
+    let contacts = draw_contacts(32, target, rng);
     for _ in 0..=MAX_UNDER_WAY / 32 {
         subject.start(Request::FindNode { target }, &contacts);
     }
@@ -49,16 +49,16 @@ fn check_queries(draws: &mut Draws) -> Checked {
 }
 
 /// Checks that a table with many buckets is refreshed completely, a limited number at a time.
-fn check_refreshes(draws: &mut Draws) -> Checked {
+fn check_refreshes(rng: &mut SeededRng) -> Checked {
     let mut subject = Subject::new(
         Config {
             k: 1,
             ..Config::default()
         },
-        draws,
+        rng,
     );
     let (own, created) = (subject.node.id(), subject.now);
-    let depth = draws.range(40, 70) as u32;
+    let depth = rng.range(40, 70) as u32;
     for peer in 0..2 {
         let contact = Contact {
             id: own.with_flipped(depth + peer),
@@ -85,7 +85,10 @@ fn check_refreshes(draws: &mut Draws) -> Checked {
     for _ in 0..20 {
         for sent in subject.take_sent(0, 0) {
             refreshed.extend(sent.target().map(|target| own.shared_bits(target)));
-            subject.receive(sent.to, &sent.answer(Body::Error(ErrorCode::Server.into())));
+            subject.receive(
+                sent.to,
+                &sent.response(Body::Error(ErrorCode::Server.into())),
+            );
             subject.node.check();
         }
         subject.wake();
@@ -98,26 +101,26 @@ fn check_refreshes(draws: &mut Draws) -> Checked {
 }
 
 /// Checks that a response that is too long loses only its farthest contacts.
-fn check_response_size(draws: &mut Draws) -> Checked {
+fn check_response_size(rng: &mut SeededRng) -> Checked {
     let mut subject = Subject::new(
         Config {
             k: 60,
             ..Config::default()
         },
-        draws,
+        rng,
     );
-    let target = Id::new(random_bytes(draws));
-    let contacts = draw_contacts(*draws.pick(&[0, 36, 37, 38, 60]), target, draws);
+    let target = Id::new(random_bytes(rng));
+    let contacts = draw_contacts(*rng.pick(&[0, 36, 37, 38, 60]), target, rng);
     for contact in &contacts {
         subject.node.adopt(subject.now, *contact);
     }
     let response = subject.call(address(0, 1), Call::FindNode { target, want: None });
     at_most("the size of a response", REPLY_LIMIT_BYTES, response.len())?;
     let nodes = reply(&response).and_then(|reply| Some(Vec::from_iter(reply.nodes?.iter())));
-    let room = (REPLY_LIMIT_BYTES - response.len()) / ContactV4::LEN;
+    let capacity = (REPLY_LIMIT_BYTES - response.len()) / ContactV4::LEN;
     let count = contacts
         .len()
-        .min(nodes.as_ref().map_or(0, Vec::len) + room);
+        .min(nodes.as_ref().map_or(0, Vec::len) + capacity);
     expect(
         "the contacts that fit in a response",
         Some(&contacts[..count]),
@@ -126,14 +129,14 @@ fn check_response_size(draws: &mut Draws) -> Checked {
 }
 
 /// Checks that an idle node reserves little memory, and that its timers free what has expired.
-fn check_memory(draws: &mut Draws) -> Checked {
+fn check_memory(rng: &mut SeededRng) -> Checked {
     let mut config = Config {
         k: 100,
         rates: RateLimits::NONE,
         ..Config::default()
     };
     (config.peers.lifetime, config.items.lifetime) = (2 * MINUTE, 5 * MINUTE);
-    let mut subject = Subject::new(config, draws);
+    let mut subject = Subject::new(config, rng);
     let empty = subject.node.bytes();
     subject.put_version(&SecretKey::from_seed(&[1; 32]), 1);
     subject.announce(address(0, 1), Id::MAX);
@@ -177,8 +180,8 @@ fn check_memory(draws: &mut Draws) -> Checked {
     )?;
 
     // A clone has no spare capacity. The table grows by 8 contacts, and the verified addresses by 16.
-    for source in 1..draws.range(10, 80) as u8 {
-        subject.verify(address(source, 1), Id::new(random_bytes(draws)));
+    for source in 1..rng.range(10, 80) as u8 {
+        subject.verify(address(source, 1), Id::new(random_bytes(rng)));
         subject.wake();
         let (node, exact) = (&subject.node, subject.node.clone());
         let spare = node.table().heap_bytes() - exact.table().heap_bytes();
@@ -193,10 +196,10 @@ fn check_memory(draws: &mut Draws) -> Checked {
 }
 
 /// Checks that idle sources are evicted when their number has doubled or, in a full table, every tenth of a second.
-fn check_sources(draws: &mut Draws) -> Checked {
+fn check_sources(rng: &mut SeededRng) -> Checked {
     let limits = RateLimits {
         queries_per_second: 5,
-        sources: *draws.pick(&[3, 20, 200]),
+        sources: *rng.pick(&[3, 20, 200]),
         ..RateLimits::default()
     };
     let mut limiter = Limiter::default();
@@ -204,8 +207,8 @@ fn check_sources(draws: &mut Draws) -> Checked {
     let (mut now, mut swept_at, mut survivors, mut pause) = (SECOND, 0, 0, 0);
     let mut peak = 0;
     for source in 0..=u8::MAX {
-        if draws.chance(0.03) {
-            pause = *draws.pick(&[0, 10, 50, 200]) * MS;
+        if rng.chance(0.03) {
+            pause = *rng.pick(&[0, 10, 50, 200]) * MS;
         }
         now += pause;
         let is_due = if idle_at.len() == limits.sources {
@@ -231,10 +234,10 @@ fn check_sources(draws: &mut Draws) -> Checked {
     Ok(())
 }
 
-pub fn check(draws: &mut Draws) -> Checked {
-    check_queries(draws)?;
-    check_refreshes(draws)?;
-    check_response_size(draws)?;
-    check_memory(draws)?;
-    (0..4).try_for_each(|_| check_sources(draws))
+pub fn check(rng: &mut SeededRng) -> Checked {
+    check_queries(rng)?;
+    check_refreshes(rng)?;
+    check_response_size(rng)?;
+    check_memory(rng)?;
+    (0..4).try_for_each(|_| check_sources(rng))
 }

@@ -10,7 +10,7 @@ use holdfast_kademlia::{
     Config, Distance, Id, Message, Request, Step,
     krpc::{Body, Contact, ContactV4, Contacts, ErrorCode, Reply},
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use std::{collections::BTreeMap, net::SocketAddrV4};
 
 const LOOKUPS: u32 = 60;
@@ -51,7 +51,7 @@ impl Peer {
         } else {
             Body::Reply(reply)
         };
-        (sent.at >= self.silent_until).then(|| (self.latency, sent.answer(body)))
+        (sent.at >= self.silent_until).then(|| (self.latency, sent.response(body)))
     }
 }
 
@@ -92,24 +92,26 @@ struct Model<'a> {
 
 impl Model<'_> {
     fn shortlist(&self, path: usize) -> impl Iterator<Item = &Candidate> {
-        self.candidates.values().filter(move |one| one.path == path)
+        self.candidates
+            .values()
+            .filter(move |candidate| candidate.path == path)
     }
 
     fn has(&self, address: SocketAddrV4, test: impl Fn(&Candidate) -> bool) -> bool {
         self.candidates
             .values()
-            .any(|one| one.contact.address == address && test(one))
+            .any(|candidate| candidate.contact.address == address && test(candidate))
     }
 
     fn candidate(&mut self, contact: ContactV4) -> Option<&mut Candidate> {
         let found = self.candidates.get_mut(&contact.id.distance(self.target));
-        found.filter(|one| one.contact == contact)
+        found.filter(|candidate| candidate.contact == contact)
     }
 
     /// Adds a contact. A path keeps the closest 16k that it has not queried.
     fn learn(&mut self, contact: ContactV4, path: usize, named_by: Option<u16>) {
         let distance = contact.id.distance(self.target);
-        let is_taken = self.has(contact.address, |one| one.status == Status::Responded);
+        let is_taken = self.has(contact.address, |known| known.status == Status::Responded);
         if contact.id == self.own || is_taken || self.candidates.contains_key(&distance) {
             return;
         }
@@ -126,11 +128,11 @@ impl Model<'_> {
 
         let unqueried = self
             .shortlist(path)
-            .filter(|one| one.status == Status::Unqueried);
+            .filter(|known| known.status == Status::Unqueried);
         if let Some(id) = unqueried
             .skip(16 * self.config.k)
             .last()
-            .map(|one| one.contact.id)
+            .map(|known| known.contact.id)
         {
             self.candidates.remove(&id.distance(self.target));
         }
@@ -140,7 +142,7 @@ impl Model<'_> {
     fn retry(&self, path: usize) -> Option<&Candidate> {
         let count = |status| {
             self.shortlist(path)
-                .filter(|one| one.status == status)
+                .filter(|candidate| candidate.status == status)
                 .count()
         };
         let limit = match count(Status::Responded) {
@@ -152,14 +154,16 @@ impl Model<'_> {
         };
         self.shortlist(path)
             .take(limit)
-            .take_while(|one| one.status != Status::Responded)
-            .find(|one| one.status == Status::Late && one.queries.len() == 1)
+            .take_while(|candidate| candidate.status != Status::Responded)
+            .find(|candidate| candidate.status == Status::Late && candidate.queries.len() == 1)
     }
 
     /// Returns the k closest nodes that are useful or may be, among those that are not as overdue as `cutoff`.
     fn closest(&self, path: usize, cutoff: Status) -> impl Iterator<Item = &Candidate> {
         self.shortlist(path)
-            .filter(move |one| !(cutoff..=Status::Failed).contains(&one.status) && !one.is_useless)
+            .filter(move |candidate| {
+                !(cutoff..=Status::Failed).contains(&candidate.status) && !candidate.is_useless
+            })
             .take(self.config.k)
     }
 
@@ -167,25 +171,27 @@ impl Model<'_> {
         self.retry(path).is_none()
             && self
                 .closest(path, Status::Late)
-                .all(|one| one.status == Status::Responded)
+                .all(|candidate| candidate.status == Status::Responded)
     }
 
     /// Returns the node that a path queries now. It has alpha slots for the closest nodes, and one more in all.
     fn due(&self, path: usize) -> Option<ContactV4> {
-        let is_waiting = |one: &&Candidate| one.status == Status::Waiting;
+        let is_waiting = |candidate: &&Candidate| candidate.status == Status::Waiting;
         let has_slot = self.closest(path, Status::Slow).filter(is_waiting).count()
             < self.config.alpha
             && self.shortlist(path).filter(is_waiting).count() <= self.config.alpha;
         let unqueried = self
             .closest(path, Status::Slow)
-            .find(|one| one.status == Status::Unqueried);
+            .find(|candidate| candidate.status == Status::Unqueried);
         let next = unqueried.or_else(|| self.retry(path))?;
         (has_slot && !self.has_converged(path)).then_some(next.contact)
     }
 
     fn send_due(&mut self, now: u64) {
         while let Some(contact) = (0..self.config.paths).find_map(|path| self.due(path)) {
-            let is_repeated = self.has(contact.address, |one| one.status != Status::Unqueried);
+            let is_repeated = self.has(contact.address, |candidate| {
+                candidate.status != Status::Unqueried
+            });
             let (index, budget) = (self.steps.len(), self.config.lookup_queries);
             let next = self.candidate(contact).expect("it is on a shortlist");
             if is_repeated && next.queries.is_empty() && !next.is_confirmed {
@@ -210,7 +216,11 @@ impl Model<'_> {
     }
 
     fn is_finished(&self) -> bool {
-        let any = |status| self.candidates.values().any(|one| one.status == status);
+        let any = |status| {
+            self.candidates
+                .values()
+                .any(|candidate| candidate.status == status)
+        };
         if self.is_cut_short {
             return !any(Status::Waiting);
         }
@@ -242,7 +252,7 @@ impl Model<'_> {
         }
         if actual != step.contact {
             // An address gets one chance under the id that it reports.
-            if !self.has(actual.address, |one| one.is_confirmed) {
+            if !self.has(actual.address, |candidate| candidate.is_confirmed) {
                 self.learn(actual, step.path.into(), step.named_by);
                 if let Some(renamed) = self.candidate(actual) {
                     renamed.is_confirmed = true;
@@ -298,67 +308,63 @@ impl Model<'_> {
     }
 }
 
-fn draw_peers(contacts: &[ContactV4], own: Id, draws: &mut Draws) -> Vec<Peer> {
-    let [dead, slow, misnamed] = [(); 3].map(|()| *draws.pick(&[0.0, 0.1, 0.1, 0.3, 0.9]));
+fn draw_peers(contacts: &[ContactV4], own: Id, rng: &mut SeededRng) -> Vec<Peer> {
+    let [dead, slow, misnamed] = [(); 3].map(|()| *rng.pick(&[0.0, 0.1, 0.1, 0.3, 0.9]));
     // Only the peers with even indexes lose single queries, so a retry never fails before the original does.
     let mut advertised = contacts.to_vec();
     for peer in (1..contacts.len()).step_by(2) {
-        if draws.chance(misnamed) {
-            let id = [Id::new(random_bytes(draws)), own, draws.pick(contacts).id];
+        if rng.chance(misnamed) {
+            let id = [Id::new(random_bytes(rng)), own, rng.pick(contacts).id];
             advertised.push(Contact {
-                id: *draws.pick(&id),
+                id: *rng.pick(&id),
                 address: peer_address(peer),
             });
         }
     }
-    let count = draws.magnitude(2, MAX_NAMED as u64 + 8);
+    let count = rng.magnitude(2, MAX_NAMED as u64 + 8);
     let draw = |(index, contact): (usize, &ContactV4)| {
         let is_odd = index % 2 == 1;
         let silence = if is_odd {
             u64::MAX
         } else {
-            draws.magnitude(SECOND, 60 * SECOND)
+            rng.magnitude(SECOND, 60 * SECOND)
         };
-        let longest = if draws.chance(slow) {
-            9 * SECOND
-        } else {
-            SECOND
-        };
+        let longest = if rng.chance(slow) { 9 * SECOND } else { SECOND };
         Peer {
-            id: if is_odd && draws.chance(0.03) {
+            id: if is_odd && rng.chance(0.03) {
                 own
             } else {
                 contact.id
             },
-            changes_id: is_odd && draws.chance(misnamed / 3.0),
-            latency: draws.range(MS, longest),
-            silent_until: if draws.chance(dead) { silence } else { 0 },
-            sends_error: is_odd && draws.chance(0.1),
-            has_token: draws.chance(0.7),
-            named: (0..count).map(|_| *draws.pick(&advertised)).collect(),
+            changes_id: is_odd && rng.chance(misnamed / 3.0),
+            latency: rng.range(MS, longest),
+            silent_until: if rng.chance(dead) { silence } else { 0 },
+            sends_error: is_odd && rng.chance(0.1),
+            has_token: rng.chance(0.7),
+            named: (0..count).map(|_| *rng.pick(&advertised)).collect(),
         }
     };
     contacts.iter().enumerate().map(draw).collect()
 }
 
-fn check_lookup(config: &Config, draws: &mut Draws) -> Checked {
-    let mut subject = Subject::new(config.clone(), draws);
+fn check_lookup(config: &Config, rng: &mut SeededRng) -> Checked {
+    let mut subject = Subject::new(config.clone(), rng);
     let own = subject.node.id();
-    let target = own.with_flipped(*draws.pick(&[0, 100]));
-    let contacts = draw_contacts(draws.magnitude(3, 60), target, draws);
-    let peers = draw_peers(&contacts, own, draws);
-    for _ in 0..draws.magnitude(1, 12) {
-        subject.node.adopt(subject.now, *draws.pick(&contacts));
+    let target = own.with_flipped(*rng.pick(&[0, 100]));
+    let contacts = draw_contacts(rng.magnitude(3, 60), target, rng);
+    let peers = draw_peers(&contacts, own, rng);
+    for _ in 0..rng.magnitude(1, 12) {
+        subject.node.adopt(subject.now, *rng.pick(&contacts));
     }
     // The node needs a round-trip time to derive its timeouts from.
     subject.drive(Some(Request::FindNode { target }), |sent| {
         Some((
             MS,
-            sent.answer(Body::Reply(Reply::new(contacts[sent.peer].id))),
+            sent.response(Body::Reply(Reply::new(contacts[sent.peer].id))),
         ))
     });
 
-    let needs_token = draws.chance(0.3);
+    let needs_token = rng.chance(0.3);
     let mut model = Model {
         config,
         own,
@@ -371,7 +377,7 @@ fn check_lookup(config: &Config, draws: &mut Draws) -> Checked {
     };
     let mut known = Vec::from_iter(subject.node.table().contacts());
     known.sort_by_key(|contact| contact.id.distance(target));
-    let named = &draws.pick(&peers).named[..draws.range(0, 3) as usize];
+    let named = &rng.pick(&peers).named[..rng.range(0, 3) as usize];
     for seeds in [&known[..], named] {
         let seeds = seeds.iter().filter(|contact| contact.id != own);
         for (index, contact) in seeds.take(4 * config.k * config.paths).enumerate() {
@@ -397,10 +403,10 @@ fn check_lookup(config: &Config, draws: &mut Draws) -> Checked {
         if is_search(&sent) {
             return peers[sent.peer].respond(sent);
         }
-        Some((MS, sent.answer(Body::Error(ErrorCode::Server.into()))))
+        Some((MS, sent.response(Body::Error(ErrorCode::Server.into()))))
     });
     let sent = Vec::from_iter(traffic.sent.iter().filter(is_search));
-    let took = model.run(&sent);
+    let elapsed = model.run(&sent);
 
     expect(
         "the times and destinations of a lookup's queries",
@@ -415,8 +421,8 @@ fn check_lookup(config: &Config, draws: &mut Draws) -> Checked {
     let responders = model
         .candidates
         .values()
-        .filter(|one| one.status == Status::Responded);
-    let closest = Vec::from_iter(responders.map(|one| one.contact).take(config.k));
+        .filter(|candidate| candidate.status == Status::Responded);
+    let closest = Vec::from_iter(responders.map(|candidate| candidate.contact).take(config.k));
     // A response may still arrive while the stores are in flight, so only their absence makes the report exact.
     let report = traffic.finished.map(|end| {
         let details = (!needs_token).then_some((end.closest, end.steps));
@@ -425,21 +431,21 @@ fn check_lookup(config: &Config, draws: &mut Draws) -> Checked {
     let details = (!needs_token).then_some((closest, model.steps));
     expect(
         "a lookup's duration, whether it was cut short, its result and its steps",
-        Some((took, model.is_cut_short, details)),
+        Some((elapsed, model.is_cut_short, details)),
         report,
     )
 }
 
-pub fn check(draws: &mut Draws) -> Checked {
+pub fn check(rng: &mut SeededRng) -> Checked {
     (0..LOOKUPS).try_for_each(|_| {
         let config = Config {
-            k: *draws.pick(&[1, 1, 2, 3, 4, 8]),
-            alpha: draws.range(1, 4) as usize,
-            paths: *draws.pick(&[1, 1, 2, 3]),
-            lookup_queries: *draws.pick(&[3, 8, 128, 128, 128]),
+            k: *rng.pick(&[1, 1, 2, 3, 4, 8]),
+            alpha: rng.range(1, 4) as usize,
+            paths: *rng.pick(&[1, 1, 2, 3]),
+            lookup_queries: *rng.pick(&[3, 8, 128, 128, 128]),
             deviations: 1_000_000,
             ..Config::default()
         };
-        check_lookup(&config, draws)
+        check_lookup(&config, rng)
     })
 }

@@ -7,7 +7,7 @@ use holdfast_kademlia::{
     krpc::{AnnouncedPort, Body, Call, Contact, Endpoint, Query, Reply, Want},
     limiter::RateLimits,
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::{SocketAddr, SocketAddrV4, SocketAddrV6},
@@ -17,8 +17,8 @@ use std::{
 /// The number of queries in flight at which a node stops pinging unknown peers.
 const MAX_PROBES: usize = 16;
 
-fn closest<A: Endpoint>(node: &Node<A>, target: Id, is_wanted: bool) -> Vec<Contact<A>> {
-    let mut contacts = Vec::from_iter(node.table().contacts().filter(|_| is_wanted));
+fn closest<A: Endpoint>(node: &Node<A>, target: Id, is_requested: bool) -> Vec<Contact<A>> {
+    let mut contacts = Vec::from_iter(node.table().contacts().filter(|_| is_requested));
     contacts.sort_by_key(|contact| contact.id.distance(target));
     contacts.truncate(node.config().k);
     contacts
@@ -31,8 +31,8 @@ pub fn encode(message: Message<'_>) -> Vec<u8> {
 }
 
 /// Returns the two instances of a node, with some contacts each.
-fn dual_stack(config: &Config, draws: &mut Draws) -> (Subject, Node<SocketAddrV6>) {
-    let mut subject = Subject::new(config.clone(), draws);
+fn dual_stack(config: &Config, rng: &mut SeededRng) -> (Subject, Node<SocketAddrV6>) {
+    let mut subject = Subject::new(config.clone(), rng);
     let mut sibling = Node::new(
         subject.node.id(),
         Arc::new(config.clone()),
@@ -41,7 +41,7 @@ fn dual_stack(config: &Config, draws: &mut Draws) -> (Subject, Node<SocketAddrV6
     );
     for source in 100..120_u8 {
         let (id, v6) = (
-            Id::new(random_bytes(draws)),
+            Id::new(random_bytes(rng)),
             SocketAddrV6::new([source; 16].into(), 1, 0, 0),
         );
         subject.node.adopt(
@@ -57,15 +57,15 @@ fn dual_stack(config: &Config, draws: &mut Draws) -> (Subject, Node<SocketAddrV6
     (subject, sibling)
 }
 
-fn draw_search(target: Id, draws: &mut Draws) -> (Call<'static>, Option<Want>) {
-    let want = *draws.pick(&[
+fn draw_search(target: Id, rng: &mut SeededRng) -> (Call<'static>, Option<Want>) {
+    let want = *rng.pick(&[
         None,
         Some(Want::IPV4),
         Some(Want::IPV6),
         Some(Want::BOTH),
         Some(Want::default()),
     ]);
-    let call = *draws.pick(&[
+    let call = *rng.pick(&[
         Call::FindNode { target, want },
         Call::Get {
             target,
@@ -125,30 +125,30 @@ fn check_response(
 }
 
 /// Checks the contacts of each family in responses (BEP 32), and which unknown peers are pinged (BEP 43).
-pub fn check_contacts(draws: &mut Draws) -> Checked {
-    let version = draws.chance(0.5).then_some(*b"HF01");
+pub fn check_contacts(rng: &mut SeededRng) -> Checked {
+    let version = rng.chance(0.5).then_some(*b"HF01");
     let config = Config {
-        k: draws.range(2, 9) as usize,
+        k: rng.range(2, 9) as usize,
         version,
-        read_only: draws.chance(0.1),
+        read_only: rng.chance(0.1),
         ..Config::default()
     };
-    let (mut subject, sibling) = dual_stack(&config, draws);
+    let (mut subject, sibling) = dual_stack(&config, rng);
     let mut pings = 0;
     for source in 0..24 {
-        let (from, target) = (address(source, 1), Id::new(random_bytes(draws)));
-        let (call, want) = draw_search(target, draws);
+        let (from, target) = (address(source, 1), Id::new(random_bytes(rng)));
+        let (call, want) = draw_search(target, rng);
         let mut v4 = closest(&subject.node, target, want.is_none_or(|want| want.ipv4));
         let v6 = closest(&sibling, target, want.is_some_and(|want| want.ipv6));
         // A node is not told about itself.
-        let id = if !v4.is_empty() && draws.chance(0.3) {
+        let id = if !v4.is_empty() && rng.chance(0.3) {
             v4.remove(0).id
         } else {
             Id::MAX
         };
         let query = Query {
             id,
-            is_read_only: draws.chance(0.2),
+            is_read_only: rng.chance(0.2),
             call,
         };
         subject.out.clear();
@@ -222,19 +222,19 @@ fn get_peers(info_hash: Id, no_seeds: bool, scrape: bool) -> Call<'static> {
 }
 
 /// Checks that a token is valid for its host and torrent for five to ten minutes, and what announces then show.
-pub fn check_announces(draws: &mut Draws) -> Checked {
+pub fn check_announces(rng: &mut SeededRng) -> Checked {
     let mut subject = Subject::new(
         Config {
             rates: RateLimits::NONE,
             ..Config::default()
         },
-        draws,
+        rng,
     );
-    let info_hash = Id::new(random_bytes(draws));
+    let info_hash = Id::new(random_bytes(rng));
 
     let mut peers = BTreeMap::<SocketAddr, (bool, u64)>::new();
     for source in 0..8 {
-        let fault = draws.range(0, 8);
+        let fault = rng.range(0, 8);
         let response = subject.call(
             address(source + u8::from(fault == 0), 2),
             get_peers(if fault == 1 { Id::ZERO } else { info_hash }, false, false),
@@ -245,11 +245,11 @@ pub fn check_announces(draws: &mut Draws) -> Checked {
         subject.now += if fault == 2 {
             10 * MINUTE
         } else {
-            *draws.pick(&[0, MINUTE, 5 * MINUTE])
+            *rng.pick(&[0, MINUTE, 5 * MINUTE])
         };
         let (from, is_seed, port) = (
             address(source, 1),
-            draws.chance(0.5),
+            rng.chance(0.5),
             AnnouncedPort::Implied { fallback: None },
         );
         let response = subject.call(
@@ -298,26 +298,26 @@ impl Subject {
 }
 
 /// Checks that an address that has responded gets ten times the rate for 10 to 20 minutes, and that few are remembered.
-pub fn check_verified(draws: &mut Draws) -> Checked {
+pub fn check_verified(rng: &mut SeededRng) -> Checked {
     let rates = RateLimits {
         queries_per_second: 1,
         query_burst: 1,
         sources: 16,
         ..RateLimits::NONE
     };
-    let limit = draws.range(1, 6) as usize;
+    let limit = rng.range(1, 6) as usize;
     let mut subject = Subject::new(
         Config {
             rates,
             proven: limit,
             ..Config::default()
         },
-        draws,
+        rng,
     );
     let mut verified = BTreeMap::<u8, u64>::new();
     for _ in 0..12 {
-        subject.now += *draws.pick(&[2 * SECOND, 2 * SECOND, 4 * MINUTE, 9 * MINUTE, 20 * MINUTE]);
-        let source = draws.range(0, 4) as u8;
+        subject.now += *rng.pick(&[2 * SECOND, 2 * SECOND, 4 * MINUTE, 9 * MINUTE, 20 * MINUTE]);
+        let source = rng.range(0, 4) as u8;
         let is_new = subject.verify(address(source, 1), Id::new([source; 20]));
         verified.extend(is_new.then_some((source, subject.now)));
         subject.now += 2 * SECOND;
@@ -353,14 +353,14 @@ pub fn check_verified(draws: &mut Draws) -> Checked {
 }
 
 /// Checks that a node keeps querying silent bootstrap addresses, with a backoff from 5 to 15 seconds.
-pub fn check_bootstrap(draws: &mut Draws) -> Checked {
-    let mut subject = Subject::new(Config::default(), draws);
-    let mut kept = BTreeSet::<SocketAddrV4>::new();
-    for _ in 0..draws.range(1, 3) {
+pub fn check_bootstrap(rng: &mut SeededRng) -> Checked {
+    let mut subject = Subject::new(Config::default(), rng);
+    let mut retained = BTreeSet::<SocketAddrV4>::new();
+    for _ in 0..rng.range(1, 3) {
         let seeds =
-            Vec::from_iter((0..draws.range(1, 33)).map(|_| address(draws.range(0, 250) as u8, 1)));
+            Vec::from_iter((0..rng.range(1, 33)).map(|_| address(rng.range(0, 250) as u8, 1)));
         for seed in &seeds {
-            kept.extend((kept.len() < MAX_SEEDS).then_some(*seed));
+            retained.extend((retained.len() < MAX_SEEDS).then_some(*seed));
         }
         subject
             .node
@@ -373,7 +373,7 @@ pub fn check_bootstrap(draws: &mut Draws) -> Checked {
         if !queried.is_empty() {
             expect(
                 "the queried bootstrap addresses",
-                Vec::from_iter(kept.iter().copied()),
+                Vec::from_iter(retained.iter().copied()),
                 queried,
             )?;
             rounds.push(subject.now);

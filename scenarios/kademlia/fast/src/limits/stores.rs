@@ -11,7 +11,7 @@ use holdfast_kademlia::{
     limiter::RateLimits,
     peers::PeerLimits,
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::{SocketAddr, SocketAddrV4},
@@ -127,8 +127,8 @@ impl Subject {
     }
 }
 
-pub fn check_items(draws: &mut Draws) -> Checked {
-    let limit = draws.range(1, 6) as usize;
+pub fn check_items(rng: &mut SeededRng) -> Checked {
+    let limit = rng.range(1, 6) as usize;
     let items = ItemLimits {
         items: limit,
         lifetime: LIFETIME,
@@ -139,7 +139,7 @@ pub fn check_items(draws: &mut Draws) -> Checked {
             rates: RateLimits::NONE,
             ..Config::default()
         },
-        draws,
+        rng,
     );
     let target = |key| item::immutable_target(raw(&value(key)));
     let stored = |subject: &mut Subject| {
@@ -152,9 +152,9 @@ pub fn check_items(draws: &mut Draws) -> Checked {
     let mut sources = BTreeMap::new();
     let mut expiries = BTreeMap::new();
     for _ in 0..STEPS {
-        subject.now += *draws.pick(&PAUSES);
+        subject.now += *rng.pick(&PAUSES);
         sources.retain(|id, _| expiries[id] > subject.now);
-        let (key, source) = (draws.range(0, KEYS), draws.range(0, SOURCES) as u8);
+        let (key, source) = (rng.range(0, KEYS), rng.range(0, SOURCES) as u8);
         let is_stored = admit(
             &mut sources,
             limit,
@@ -228,11 +228,11 @@ fn check_sizes(subject: &mut Subject) -> Checked {
     Ok(())
 }
 
-pub fn check_torrents(draws: &mut Draws) -> Checked {
+pub fn check_torrents(rng: &mut SeededRng) -> Checked {
     let limits = PeerLimits {
-        torrents: draws.range(1, 4) as usize,
-        peers_per_torrent: draws.range(1, 5) as usize,
-        peers_per_network: draws.range(1, 3) as usize,
+        torrents: rng.range(1, 4) as usize,
+        peers_per_torrent: rng.range(1, 5) as usize,
+        peers_per_network: rng.range(1, 3) as usize,
         lifetime: LIFETIME,
         ..PeerLimits::default()
     };
@@ -242,7 +242,7 @@ pub fn check_torrents(draws: &mut Draws) -> Checked {
             rates: RateLimits::NONE,
             ..Config::default()
         },
-        draws,
+        rng,
     );
     let torrents = Vec::from_iter((0..=limits.torrents).map(|_| Id::random(&mut subject.rng)));
 
@@ -250,7 +250,7 @@ pub fn check_torrents(draws: &mut Draws) -> Checked {
     // The expiry of each peer of each torrent.
     let mut swarms = BTreeMap::<Id, BTreeMap<SocketAddr, u64>>::new();
     for _ in 0..STEPS {
-        subject.now += *draws.pick(&PAUSES);
+        subject.now += *rng.pick(&PAUSES);
         subject
             .node
             .wake(subject.now, &mut subject.rng, &mut subject.out);
@@ -259,8 +259,8 @@ pub fn check_torrents(draws: &mut Draws) -> Checked {
             .for_each(|swarm| swarm.retain(|_, expiry| *expiry > subject.now));
         sources.retain(|id, _| !swarms[id].is_empty());
 
-        let (info_hash, source) = (*draws.pick(&torrents), draws.range(0, SOURCES) as u8);
-        let from = address(source, draws.range(1, 4) as u16);
+        let (info_hash, source) = (*rng.pick(&torrents), rng.range(0, SOURCES) as u8);
+        let from = address(source, rng.range(1, 4) as u16);
         let is_accepted = subject.announce(from, info_hash);
 
         let is_stored = admit(
@@ -284,11 +284,11 @@ pub fn check_torrents(draws: &mut Draws) -> Checked {
                 .map(|(peer, _)| **peer)
         } else if swarm.len() > limits.peers_per_torrent {
             // Any older peer may go.
-            let kept = subject.peers(info_hash);
+            let stored = subject.peers(info_hash);
             swarm
                 .keys()
                 .copied()
-                .find(|peer| *peer != from.into() && !kept.contains(peer))
+                .find(|peer| *peer != from.into() && !stored.contains(peer))
                 .or(Some(from.into()))
         } else {
             None

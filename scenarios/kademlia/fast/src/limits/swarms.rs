@@ -7,7 +7,7 @@ use holdfast_kademlia::{
     krpc::{AnnouncedPort, Endpoint},
     peers::{Announcement, PeerLimits, PeerStore},
 };
-use holdfast_sim::{draw::Draws, overlay::Chance};
+use holdfast_sim::{draw::SeededRng, overlay::Chance};
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddrV4, SocketAddrV6},
@@ -18,22 +18,22 @@ const STEPS: u32 = 60;
 const SAMPLE: usize = 3;
 
 /// Draws an address, and whether a datagram can be sent to its host.
-pub fn draw_v4(draws: &mut Draws) -> (SocketAddrV4, bool) {
-    let (ip, is_host) = match draws.range(0, 12) {
+pub fn draw_v4(rng: &mut SeededRng) -> (SocketAddrV4, bool) {
+    let (ip, is_host) = match rng.range(0, 12) {
         0 => ([0; 4], false),
         1 => ([255; 4], false),
-        2 => ([draws.range(224, 240) as u8, 0, 0, 1], false),
+        2 => ([rng.range(224, 240) as u8, 0, 0, 1], false),
         host => ([20, 0, 0, host as u8], true),
     };
     (
-        SocketAddrV4::new(ip.into(), draws.range(0, 5) as u16),
+        SocketAddrV4::new(ip.into(), rng.range(0, 5) as u16),
         is_host,
     )
 }
 
 /// Like [`draw_v4`], for IPv6.
-pub fn draw_v6(draws: &mut Draws) -> (SocketAddrV6, bool) {
-    let (ip, is_host) = match draws.range(0, 12) {
+pub fn draw_v6(rng: &mut SeededRng) -> (SocketAddrV6, bool) {
+    let (ip, is_host) = match rng.range(0, 12) {
         0 => (Ipv6Addr::UNSPECIFIED, false),
         1 => (Ipv4Addr::new(20, 0, 0, 1).to_ipv6_mapped(), false),
         2 => (Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 1), false),
@@ -42,10 +42,7 @@ pub fn draw_v6(draws: &mut Draws) -> (SocketAddrV6, bool) {
             true,
         ),
     };
-    (
-        SocketAddrV6::new(ip, draws.range(0, 5) as u16, 0, 0),
-        is_host,
-    )
+    (SocketAddrV6::new(ip, rng.range(0, 5) as u16, 0, 0), is_host)
 }
 
 /// Returns the first word of the SHA-1 (RFC 3174) of a message that fits in one block.
@@ -159,14 +156,14 @@ struct Swarms<A> {
 }
 
 impl<A: Endpoint> Swarms<A> {
-    fn check_peers(&mut self, info_hash: Id, unknown_peer: IpAddr, draws: &mut Draws) -> Checked {
+    fn check_peers(&mut self, info_hash: Id, unknown_peer: IpAddr, rng: &mut SeededRng) -> Checked {
         let swarm = self
             .peers
             .iter()
             .filter(|((torrent, _), _)| *torrent == info_hash);
         let swarm = Vec::from_iter(swarm.map(|((_, peer), (is_seed, _))| (*peer, *is_seed)));
-        let (no_seeds, limit) = (draws.chance(0.5), draws.range(1, 5) as usize);
-        let wanted = BTreeSet::from_iter(
+        let (no_seeds, limit) = (rng.chance(0.5), rng.range(1, 5) as usize);
+        let expected = BTreeSet::from_iter(
             swarm
                 .iter()
                 .filter(|peer| !no_seeds || !peer.1)
@@ -181,13 +178,13 @@ impl<A: Endpoint> Swarms<A> {
             &mut self.rng,
             &mut found,
         );
-        let distinct = wanted.iter().filter(|peer| found.contains(peer)).count();
+        let distinct = expected.iter().filter(|peer| found.contains(peer)).count();
         expect(
             "the returned peers, and the right ones among them",
-            [limit.min(wanted.len()); 2],
+            [limit.min(expected.len()); 2],
             [found.len(), distinct],
         )?;
-        if draws.chance(0.6) {
+        if rng.chance(0.6) {
             return Ok(());
         }
         let hosts = Vec::from_iter(
@@ -243,13 +240,16 @@ impl<A: Endpoint> Swarms<A> {
     }
 }
 
-pub fn check<A: Endpoint>(draw_address: fn(&mut Draws) -> (A, bool), draws: &mut Draws) -> Checked {
+pub fn check<A: Endpoint>(
+    draw_address: fn(&mut SeededRng) -> (A, bool),
+    test_rng: &mut SeededRng,
+) -> Checked {
     let limits = PeerLimits {
-        lifetime: draws.range(2, 9) * SWEEP_INTERVAL,
-        sample_interval: draws.pick(&[1, 2, 3, 1_000]) * SWEEP_INTERVAL,
+        lifetime: test_rng.range(2, 9) * SWEEP_INTERVAL,
+        sample_interval: test_rng.pick(&[1, 2, 3, 1_000]) * SWEEP_INTERVAL,
         ..PeerLimits::default()
     };
-    let rng = Chance::new(draws.bits(), 0, 0);
+    let rng = Chance::new(test_rng.bits(), 0, 0);
     let mut swarms = Swarms {
         store: PeerStore::default(),
         limits,
@@ -258,25 +258,25 @@ pub fn check<A: Endpoint>(draw_address: fn(&mut Draws) -> (A, bool), draws: &mut
         peers: BTreeMap::new(),
         sample: (BTreeSet::new(), 0),
     };
-    let torrents = [(); 6].map(|()| Id::new(random_bytes(draws)));
+    let torrents = [(); 6].map(|()| Id::new(random_bytes(test_rng)));
     for _ in 0..STEPS {
-        swarms.now += draws.pick(&[0, 0, 0, 0, 1, 1, 2]) * SWEEP_INTERVAL;
+        swarms.now += test_rng.pick(&[0, 0, 0, 0, 1, 1, 2]) * SWEEP_INTERVAL;
         let now = swarms.now;
         swarms.peers.retain(|_, (_, expiry)| *expiry > now);
 
         let (info_hash, is_seed) = (
-            torrents[draws.magnitude(1, 6) as usize - 1],
-            draws.chance(0.4),
+            torrents[test_rng.magnitude(1, 6) as usize - 1],
+            test_rng.chance(0.4),
         );
-        let (source, is_host) = draw_address(draws);
-        let given = NonZeroU16::new(draws.range(0, 3) as u16);
-        let port = given.map_or(
+        let (source, is_host) = draw_address(test_rng);
+        let explicit = NonZeroU16::new(test_rng.range(0, 3) as u16);
+        let port = explicit.map_or(
             AnnouncedPort::Implied {
                 fallback: NonZeroU16::new(9),
             },
             AnnouncedPort::Given,
         );
-        let number = given.map_or(source.into().port(), NonZeroU16::get);
+        let number = explicit.map_or(source.into().port(), NonZeroU16::get);
         let announcement = Announcement {
             info_hash,
             source,
@@ -299,8 +299,12 @@ pub fn check<A: Endpoint>(draw_address: fn(&mut Draws) -> (A, bool), draws: &mut
                 (is_seed, now + limits.lifetime),
             );
         }
-        swarms.check_peers(*draws.pick(&torrents[..3]), source.ip_address(), draws)?;
-        if draws.chance(0.5) {
+        swarms.check_peers(
+            *test_rng.pick(&torrents[..3]),
+            source.ip_address(),
+            test_rng,
+        )?;
+        if test_rng.chance(0.5) {
             swarms.check_sample()?;
         }
     }

@@ -2,10 +2,10 @@
 
 use super::{Checked, MS, SECOND, expect, random_bytes};
 use holdfast_kademlia::{
-    Config, Health, Heard, Id, Table,
+    Config, ContactOutcome, Health, Id, Table,
     krpc::{Contact, ContactV4},
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 const STEPS: u32 = 150;
@@ -17,7 +17,7 @@ const MAX_REPLACEMENTS: usize = 64;
 #[derive(Clone)]
 struct Known {
     contact: ContactV4,
-    answered: u64,
+    responded_at: u64,
     failures: u32,
     is_pinged: bool,
     /// The smoothed round-trip time and its variation, in milliseconds.
@@ -29,9 +29,9 @@ impl Known {
         self.failures > 1
     }
 
-    fn respond(&mut self, now: u64, took: Option<u64>) {
-        (self.answered, self.failures, self.is_pinged) = (now, 0, false);
-        if let Some(sample) = took.map(|took| (took / MS).min(8_000) as f64) {
+    fn respond(&mut self, now: u64, rtt: Option<u64>) {
+        (self.responded_at, self.failures, self.is_pinged) = (now, 0, false);
+        if let Some(sample) = rtt.map(|rtt| (rtt / MS).min(8_000) as f64) {
             let smooth = |(mean, variation): (f64, f64)| {
                 (
                     0.875 * mean + 0.125 * sample,
@@ -98,12 +98,17 @@ impl Model {
                 .map_or(is_free, Known::is_bad)
     }
 
-    fn heard(&mut self, now: u64, contact: ContactV4, took: Option<u64>) -> Heard<SocketAddrV4> {
+    fn record_response(
+        &mut self,
+        now: u64,
+        contact: ContactV4,
+        rtt: Option<u64>,
+    ) -> ContactOutcome<SocketAddrV4> {
         let bucket = self.bucket(contact.id);
         if let Some(known) = self.known.iter_mut().find(|known| known.contact == contact) {
-            known.respond(now, took);
+            known.respond(now, rtt);
             self.active[bucket] = now;
-            return Heard::Known;
+            return ContactOutcome::Known;
         }
         if contact.id == self.own
             || self
@@ -111,7 +116,7 @@ impl Model {
                 .iter()
                 .any(|known| known.contact.id == contact.id && !known.is_bad())
         {
-            return Heard::KeptOut;
+            return ContactOutcome::KeptOut;
         }
         self.known.retain(|known| {
             known.contact.id != contact.id && known.contact.address != contact.address
@@ -128,11 +133,11 @@ impl Model {
                 .iter()
                 .any(|known| known.contact.address.ip() == ip);
         if is_crowded && !ip.is_private() {
-            return Heard::KeptOut;
+            return ContactOutcome::KeptOut;
         }
         if is_full && bucket + 1 == self.active.len() {
             self.active.push(self.active[bucket]);
-            return self.heard(now, contact, took);
+            return self.record_response(now, contact, rtt);
         }
         self.spares
             .retain(|spare| spare.id != contact.id && spare.address != contact.address);
@@ -144,15 +149,15 @@ impl Model {
         }
         let mut known = Known {
             contact,
-            answered: now,
+            responded_at: now,
             failures: 0,
             is_pinged: false,
             trips: None,
         };
-        known.respond(now, took);
+        known.respond(now, rtt);
         self.known.push(known);
         self.active[bucket] = now;
-        Heard::Entered
+        ContactOutcome::Entered
     }
 
     fn replacements_near(&self, id: Id) -> Vec<usize> {
@@ -166,7 +171,7 @@ impl Model {
         now: u64,
         contact: ContactV4,
         neighbours: &[usize],
-    ) -> Heard<SocketAddrV4> {
+    ) -> ContactOutcome<SocketAddrV4> {
         let competitors = self.replacements_near(contact.id);
         if competitors.len() >= self.config.k {
             self.spares.remove(competitors[0]);
@@ -174,11 +179,13 @@ impl Model {
         self.spares.push(contact);
         self.spares
             .drain(..self.spares.len().saturating_sub(MAX_REPLACEMENTS));
-        let oldest = neighbours.iter().min_by_key(|at| self.known[**at].answered);
+        let oldest = neighbours
+            .iter()
+            .min_by_key(|at| self.known[**at].responded_at);
         let oldest = &mut self.known[*oldest.expect("the bucket is full")];
-        let is_due = !oldest.is_pinged && now > oldest.answered + QUARTER_HOUR;
+        let is_due = !oldest.is_pinged && now > oldest.responded_at + QUARTER_HOUR;
         oldest.is_pinged |= is_due;
-        Heard::Spare(is_due.then_some(oldest.contact))
+        ContactOutcome::Spare(is_due.then_some(oldest.contact))
     }
 
     fn failed(&mut self, contact: ContactV4) -> Option<ContactV4> {
@@ -201,18 +208,18 @@ impl Model {
         &self,
         table: &Table<SocketAddrV4>,
         first: ContactV4,
-        draws: &mut Draws,
+        rng: &mut SeededRng,
     ) -> Checked {
-        let (count, with_bad) = (draws.magnitude(1, 30) as usize, draws.chance(0.5));
-        let wanted = self
+        let (count, with_bad) = (rng.magnitude(1, 30) as usize, rng.chance(0.5));
+        let eligible = self
             .known
             .iter()
             .filter(|known| with_bad || !known.is_bad());
-        let mut expected = Vec::from_iter(wanted.map(|known| known.contact));
+        let mut expected = Vec::from_iter(eligible.map(|known| known.contact));
         expected.sort_by_cached_key(|contact| xor(contact.id, first.id));
         expected.truncate(count);
         // The result is appended to what the caller already has.
-        let mut actual = vec![first; draws.range(0, 3) as usize];
+        let mut actual = vec![first; rng.range(0, 3) as usize];
         expected.splice(..0, actual.clone());
         table.closest(first.id, count, with_bad, &self.config, &mut actual);
         expect("the closest contacts", expected, actual)
@@ -222,7 +229,7 @@ impl Model {
         let live = Vec::from_iter(self.known.iter().filter(|known| !known.is_bad()));
         let good = live
             .iter()
-            .filter(|known| at <= known.answered + QUARTER_HOUR)
+            .filter(|known| at <= known.responded_at + QUARTER_HOUR)
             .count();
         let bad = self.known.len() - live.len();
         let health = Health {
@@ -257,13 +264,18 @@ impl Model {
     /// Checks, on copies, a response at the last instant at which the oldest contact of its bucket is good.
     fn check_questionable(&self, table: &Table<SocketAddrV4>, contact: ContactV4) -> Checked {
         let (neighbours, is_full) = self.neighbours(contact.id);
-        let oldest = neighbours.iter().map(|at| self.known[*at].answered).min();
-        oldest.filter(|_| is_full).map_or(Ok(()), |answered| {
-            let at = answered + QUARTER_HOUR;
+        let oldest = neighbours
+            .iter()
+            .map(|at| self.known[*at].responded_at)
+            .min();
+        oldest.filter(|_| is_full).map_or(Ok(()), |responded_at| {
+            let at = responded_at + QUARTER_HOUR;
             expect(
                 "the effect of a response just before a contact becomes questionable",
-                self.clone().heard(at, contact, None),
-                table.clone().heard(at, contact, None, &self.config),
+                self.clone().record_response(at, contact, None),
+                table
+                    .clone()
+                    .record_response(at, contact, None, &self.config),
             )
         })
     }
@@ -334,17 +346,17 @@ impl Model {
     }
 
     /// Draws a contact, which may have the id or the address of a known one, or both.
-    fn draw_contact(&self, draws: &mut Draws) -> ContactV4 {
-        let mut distance: [u8; 20] = random_bytes(draws);
-        let head = (draws.bits() as u16 | 0x8000) >> (draws.magnitude(1, 12) - 1);
+    fn draw_contact(&self, rng: &mut SeededRng) -> ContactV4 {
+        let mut distance: [u8; 20] = random_bytes(rng);
+        let head = (rng.bits() as u16 | 0x8000) >> (rng.magnitude(1, 12) - 1);
         distance[..2].copy_from_slice(&head.to_be_bytes());
         let ip = Ipv4Addr::new(
-            *draws.pick(&[10, 20]),
+            *rng.pick(&[10, 20]),
             0,
-            draws.range(0, 4) as u8,
-            draws.range(1, 30) as u8,
+            rng.range(0, 4) as u8,
+            rng.range(1, 30) as u8,
         );
-        let address = SocketAddrV4::new(ip, draws.range(1, 3) as u16);
+        let address = SocketAddrV4::new(ip, rng.range(1, 3) as u16);
         let new = Contact {
             id: Id::new(xor(self.own, Id::new(distance))),
             address,
@@ -356,11 +368,8 @@ impl Model {
                 .chain(self.spares.iter().copied()),
         );
         old.push(new);
-        let old = old[draws
-            .magnitude(1, old.len() as u64 + 1)
-            .min(old.len() as u64) as usize
-            - 1];
-        match draws.range(0, 20) {
+        let old = old[rng.magnitude(1, old.len() as u64 + 1).min(old.len() as u64) as usize - 1];
+        match rng.range(0, 20) {
             0 => Contact {
                 id: self.own,
                 ..new
@@ -373,14 +382,14 @@ impl Model {
     }
 }
 
-pub fn check(draws: &mut Draws) -> Checked {
+pub fn check(rng: &mut SeededRng) -> Checked {
     let config = Config {
-        k: draws.range(1, 5) as usize,
-        wide_buckets: draws.chance(0.3),
-        per_network: draws.range(1, 4) as usize,
+        k: rng.range(1, 5) as usize,
+        wide_buckets: rng.chance(0.3),
+        per_network: rng.range(1, 4) as usize,
         ..Config::default()
     };
-    let (own, mut now) = (Id::new(random_bytes(draws)), TICK * draws.range(0, 1_000));
+    let (own, mut now) = (Id::new(random_bytes(rng)), TICK * rng.range(0, 1_000));
     let mut table = Table::new(own, now);
     let mut model = Model {
         own,
@@ -390,16 +399,16 @@ pub fn check(draws: &mut Draws) -> Checked {
         active: vec![now],
     };
     for _ in 0..STEPS {
-        now += TICK * draws.magnitude(1, 2_000);
-        let contact = model.draw_contact(draws);
+        now += TICK * rng.magnitude(1, 2_000);
+        let contact = model.draw_contact(rng);
         expect(
             "whether a table has room for an id",
             model.has_room_for(contact.id),
             table.has_room_for(contact.id, &model.config),
         )?;
         model.check_questionable(&table, contact)?;
-        if draws.chance(0.3) {
-            for _ in 0..draws.range(1, 3) {
+        if rng.chance(0.3) {
+            for _ in 0..rng.range(1, 3) {
                 expect(
                     "the replacement for a failed contact",
                     model.failed(contact),
@@ -407,21 +416,19 @@ pub fn check(draws: &mut Draws) -> Checked {
                 )?;
             }
         } else {
-            let took = draws
-                .chance(0.9)
-                .then(|| (draws.magnitude(1, 12_000) - 1) * MS);
-            let actual = table.heard(now, contact, took, &model.config);
+            let rtt = rng.chance(0.9).then(|| (rng.magnitude(1, 12_000) - 1) * MS);
+            let actual = table.record_response(now, contact, rtt, &model.config);
             expect(
                 "the effect of a response on a table",
-                model.heard(now, contact, took),
+                model.record_response(now, contact, rtt),
                 actual,
             )?;
         }
-        model.check_trips(&table, contact, draws.range(0, 5) as u32)?;
-        model.check_closest(&table, contact, draws)?;
-        let boundary = model.known.last().map_or(now, |known| known.answered) + QUARTER_HOUR;
-        model.check_health(&table, *draws.pick(&[now, boundary, boundary + 1]))?;
-        if draws.chance(0.2) {
+        model.check_trips(&table, contact, rng.range(0, 5) as u32)?;
+        model.check_closest(&table, contact, rng)?;
+        let boundary = model.known.last().map_or(now, |known| known.responded_at) + QUARTER_HOUR;
+        model.check_health(&table, *rng.pick(&[now, boundary, boundary + 1]))?;
+        if rng.chance(0.2) {
             model.check_refresh(&mut table, now)?;
         }
     }

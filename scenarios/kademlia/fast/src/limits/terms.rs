@@ -2,7 +2,7 @@
 
 use super::{Checked, expect};
 use holdfast_kademlia::bencode::{self, DEPTH_LIMIT, Decoder, ELEMENT_LIMIT, Raw, Value};
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 
 const INPUTS: u32 = 300;
 
@@ -23,24 +23,24 @@ impl Term {
         Term::Bytes(text.into())
     }
 
-    pub fn random(length: u64, draws: &mut Draws) -> Term {
-        Term::Bytes((0..length).map(|_| draws.bits() as u8).collect())
+    pub fn random(length: u64, rng: &mut SeededRng) -> Term {
+        Term::Bytes((0..length).map(|_| rng.bits() as u8).collect())
     }
 
-    pub fn draw(depth: u32, draws: &mut Draws) -> Term {
-        let count = draws.range(0, 4);
-        match draws.range(0, if depth == 0 { 2 } else { 4 }) {
+    pub fn draw(depth: u32, rng: &mut SeededRng) -> Term {
+        let count = rng.range(0, 4);
+        match rng.range(0, if depth == 0 { 2 } else { 4 }) {
             0 => {
-                let base = *draws.pick(&[0, 0, 0, 10, 65_535, i64::MAX, i64::MIN]);
-                Term::number(i128::from(base) + i128::from(draws.range(0, 3)) - 1)
+                let base = *rng.pick(&[0, 0, 0, 10, 65_535, i64::MAX, i64::MIN]);
+                Term::number(i128::from(base) + i128::from(rng.range(0, 3)) - 1)
             }
-            1 => Term::random(*draws.pick(&[0, 1, 2, 9, 10, 19, 21, 99, 100]), draws),
-            2 => Term::List((0..count).map(|_| Term::draw(depth - 1, draws)).collect()),
+            1 => Term::random(*rng.pick(&[0, 1, 2, 9, 10, 19, 21, 99, 100]), rng),
+            2 => Term::List((0..count).map(|_| Term::draw(depth - 1, rng)).collect()),
             _ => {
                 let entry = |_| {
                     (
-                        draws.pick(&["", "a", "ab", "b", "c"]).as_bytes().to_vec(),
-                        Term::draw(depth - 1, draws),
+                        rng.pick(&["", "a", "ab", "b", "c"]).as_bytes().to_vec(),
+                        Term::draw(depth - 1, rng),
                     )
                 };
                 Term::Dictionary((0..count).map(entry).collect())
@@ -85,24 +85,24 @@ impl Term {
 
     fn parse_next(input: &mut &[u8], levels: usize, elements: &mut usize) -> Option<Term> {
         *elements += 1;
-        let whole = *input;
-        let first = *whole.first()?;
+        let original = *input;
+        let first = *original.first()?;
         if first != b'l' && first != b'd' {
             let (start, terminator) = if first == b'i' { (1, b'e') } else { (0, b':') };
-            let end = whole.iter().position(|byte| *byte == terminator)?;
-            let digits = std::str::from_utf8(&whole[start..end]).ok()?;
+            let end = original.iter().position(|byte| *byte == terminator)?;
+            let digits = std::str::from_utf8(&original[start..end]).ok()?;
             let number = digits
                 .parse::<i128>()
                 .ok()
                 .filter(|number| number.to_string() == digits)?;
-            *input = &whole[end + 1..];
+            *input = &original[end + 1..];
             return Some(match first {
                 b'i' => Term::number(number),
                 _ => Term::Bytes(input.split_off(..usize::try_from(number).ok()?)?.to_vec()),
             });
         }
         let (levels, mut terms) = (levels.checked_sub(1)?, Vec::new());
-        *input = &whole[1..];
+        *input = &original[1..];
         while *input.first()? != b'e' {
             terms.push(Term::parse_next(input, levels, elements)?);
         }
@@ -145,8 +145,8 @@ impl Term {
     }
 }
 
-fn draw_input(round: u32, draws: &mut Draws) -> Vec<u8> {
-    let leaf = Term::draw(0, draws).encode();
+fn draw_input(round: u32, rng: &mut SeededRng) -> Vec<u8> {
+    let leaf = Term::draw(0, rng).encode();
     if round < 3 {
         return [
             &b"l"[..],
@@ -158,16 +158,16 @@ fn draw_input(round: u32, draws: &mut Draws) -> Vec<u8> {
     }
     if round < 9 {
         let depth = DEPTH_LIMIT - 1 + round as usize % 3;
-        let heads = Vec::from_iter((0..depth).map(|_| *draws.pick(&["l", "d1:a"])));
+        let heads = Vec::from_iter((0..depth).map(|_| *rng.pick(&["l", "d1:a"])));
         return [heads.concat().into_bytes(), leaf, vec![b'e'; depth]].concat();
     }
-    let mut bytes = Term::draw(3, draws).encode();
-    let at = draws
+    let mut bytes = Term::draw(3, rng).encode();
+    let at = rng
         .magnitude(1, bytes.len() as u64 + 1)
         .min(bytes.len() as u64) as usize
         - 1;
-    let byte = *draws.pick(b"0019:/-eild");
-    match draws.range(0, 7) {
+    let byte = *rng.pick(b"0019:/-eild");
+    match rng.range(0, 7) {
         0 => bytes.truncate(at),
         1 => bytes[at] = byte,
         2 => bytes.insert(at, byte),
@@ -178,9 +178,9 @@ fn draw_input(round: u32, draws: &mut Draws) -> Vec<u8> {
     bytes
 }
 
-pub fn check(draws: &mut Draws) -> Checked {
+pub fn check(rng: &mut SeededRng) -> Checked {
     for round in 0..INPUTS {
-        let input = draw_input(round, draws);
+        let input = draw_input(round, rng);
         let term = Term::parse(&input);
         let expected = term.as_ref().map(Term::is_canonical);
         let actual = Raw::parse(&input).ok().map(Raw::is_canonical);

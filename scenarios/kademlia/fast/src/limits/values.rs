@@ -7,7 +7,7 @@ use holdfast_kademlia::{
     krpc::{Body, Call, Contact, ContactV4, Item, Query, Reply, Samples},
     secure_id,
 };
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use std::{
     collections::BTreeSet,
     net::{Ipv4Addr, SocketAddr, SocketAddrV4},
@@ -26,17 +26,17 @@ struct Network {
 }
 
 impl Network {
-    fn new(draws: &mut Draws) -> Network {
+    fn new(rng: &mut SeededRng) -> Network {
         let config = Config {
             k: K,
             alpha: K,
-            read_only: draws.chance(0.5),
-            version: draws.chance(0.5).then_some(*b"HF01"),
+            read_only: rng.chance(0.5),
+            version: rng.chance(0.5).then_some(*b"HF01"),
             ..Config::default()
         };
-        let mut subject = Subject::new(config, draws);
-        let count = *draws.pick(&[2, 4, 5, K]);
-        let secure = BTreeSet::from_iter((0..count).filter(|_| draws.chance(0.5)));
+        let mut subject = Subject::new(config, rng);
+        let count = *rng.pick(&[2, 4, 5, K]);
+        let secure = BTreeSet::from_iter((0..count).filter(|_| rng.chance(0.5)));
         let contacts = Vec::from_iter((0..count).map(|peer| {
             let ip = Ipv4Addr::new(20, peer as u8, 0, peer as u8);
             let id = secure_id::generate(ip.into(), &mut subject.rng);
@@ -69,7 +69,7 @@ impl Network {
     ) -> Checked<Traffic> {
         let traffic = self.subject.drive(Some(request), |sent| {
             let body = Body::Reply(reply(sent.peer, Reply::new(self.contacts[sent.peer].id)));
-            Some(((sent.peer as u64 + 1) * MS, sent.answer(body)))
+            Some(((sent.peer as u64 + 1) * MS, sent.response(body)))
         });
         let node = &self.subject.node;
         let query = Query {
@@ -92,13 +92,13 @@ impl Network {
         Ok(traffic)
     }
 
-    fn check_peers(&mut self, draws: &mut Draws) -> Checked {
-        let (info_hash, is_announce) = (Id::new(random_bytes(draws)), draws.chance(0.6));
-        let no_seeds = !is_announce && draws.chance(0.5);
-        let ports = *draws.pick(&[9, 60_000, 60_000]);
+    fn check_peers(&mut self, rng: &mut SeededRng) -> Checked {
+        let (info_hash, is_announce) = (Id::new(random_bytes(rng)), rng.chance(0.6));
+        let no_seeds = !is_announce && rng.chance(0.5);
+        let ports = *rng.pick(&[9, 60_000, 60_000]);
         let lists = Vec::from_iter(self.contacts.iter().map(|_| {
-            let count = *draws.pick(&[0, 3, 200, 200, 200, 200, 200, 200]);
-            Vec::from_iter((0..count).map(|_| super::address(0, draws.range(1, ports) as u16)))
+            let count = *rng.pick(&[0, 3, 200, 200, 200, 200, 200, 200]);
+            Vec::from_iter((0..count).map(|_| super::address(0, rng.range(1, ports) as u16)))
         }));
         let request = if is_announce {
             Request::Announce {
@@ -153,9 +153,9 @@ impl Network {
     }
 
     /// Checks that only valid and newer versions are reported, and that one copy of an immutable item ends the lookup.
-    fn check_items(&mut self, draws: &mut Draws) -> Checked {
-        let key = SecretKey::from_seed(&random_bytes(draws));
-        let (is_signed, is_mutable) = (draws.chance(0.5), draws.chance(0.5));
+    fn check_items(&mut self, rng: &mut SeededRng) -> Checked {
+        let key = SecretKey::from_seed(&random_bytes(rng));
+        let (is_signed, is_mutable) = (rng.chance(0.5), rng.chance(0.5));
         let value = raw(b"i1e");
         let signatures =
             [0, 1, 2].map(|sequence| key.sign(b"s", sequence, value).expect("the item is valid"));
@@ -163,7 +163,7 @@ impl Network {
         let copies = Vec::from_iter(
             self.contacts
                 .iter()
-                .map(|_| (draws.range(0, 3) as usize, draws.chance(0.7))),
+                .map(|_| (rng.range(0, 3) as usize, rng.chance(0.7))),
         );
         let target = if is_signed {
             item::mutable_target(key.public(), b"s")
@@ -208,13 +208,13 @@ impl Network {
         expect(
             "the items that a lookup reports, and its duration",
             (Vec::from_iter(events), (last as u64 + 1) * MS),
-            (traffic.events, traffic.took),
+            (traffic.events, traffic.elapsed),
         )
     }
 
-    fn check_samples(&mut self, draws: &mut Draws) -> Checked {
-        let [target, id] = [(); 2].map(|()| Id::new(random_bytes(draws)));
-        let (ids, interval) = ([id], draws.range(0, 100) as u32);
+    fn check_samples(&mut self, rng: &mut SeededRng) -> Checked {
+        let [target, id] = [(); 2].map(|()| Id::new(random_bytes(rng)));
+        let (ids, interval) = ([id], rng.range(0, 100) as u32);
         let call = Call::SampleInfohashes { target, want: None };
         let traffic = self.run(Request::Sample { target }, (call, 1_024), |peer, reply| {
             let samples = Samples {
@@ -247,10 +247,10 @@ impl Network {
     }
 }
 
-pub fn check(draws: &mut Draws) -> Checked {
+pub fn check(rng: &mut SeededRng) -> Checked {
     (0..ROUNDS).try_for_each(|_| {
-        Network::new(draws).check_peers(draws)?;
-        Network::new(draws).check_items(draws)?;
-        Network::new(draws).check_samples(draws)
+        Network::new(rng).check_peers(rng)?;
+        Network::new(rng).check_items(rng)?;
+        Network::new(rng).check_samples(rng)
     })
 }

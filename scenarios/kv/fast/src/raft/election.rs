@@ -43,7 +43,7 @@ impl Model {
 
     pub fn request_campaign(&mut self) {
         self.wake();
-        let is_free = self.is_alone() || !self.backs_lease();
+        let is_free = self.is_sole_voter() || !self.backs_lease();
         if is_free && self.role != Role::Leader && self.may_campaign() {
             self.campaign(Campaign::Timeout);
         }
@@ -52,7 +52,10 @@ impl Model {
     pub fn campaign(&mut self, cause: Campaign) {
         // The node does not know the voters until it has applied all committed changes.
         let unapplied = self.log.between(self.log.applied, self.log.commit);
-        if unapplied.iter().any(|it| GroupChange::of(it).is_some()) {
+        if unapplied
+            .iter()
+            .any(|entry| GroupChange::of(entry).is_some())
+        {
             return self.reset_timer();
         }
 
@@ -115,9 +118,9 @@ impl Model {
         }
         if is_newer && !pre {
             // A candidate that cannot win must not delay this node's campaign.
-            let kept = Some(self.timer).filter(|_| !is_up_to_date && self.role != Role::Leader);
+            let retained = Some(self.timer).filter(|_| !is_up_to_date && self.role != Role::Leader);
             self.enter(message.term, Role::Follower);
-            self.timer = kept.unwrap_or(self.timer);
+            self.timer = retained.unwrap_or(self.timer);
         }
 
         // Of two pre-candidates with the same log that start within one heartbeat interval, the higher id wins.

@@ -98,7 +98,7 @@ impl Follower {
     }
 
     fn is_full(&self) -> bool {
-        let (bytes, max_bytes) = (self.in_flight.iter().map(|it| it.1), self.limits.1);
+        let (bytes, max_bytes) = (self.in_flight.iter().map(|batch| batch.1), self.limits.1);
         self.in_flight.len() >= self.window || (max_bytes > 0 && bytes.sum::<u64>() >= max_bytes)
     }
 
@@ -130,7 +130,11 @@ impl Follower {
         } else if (self.mode, self.matched) != (Mode::Probe, index) {
             return false;
         }
-        while self.in_flight.pop_front_if(|it| it.0 <= index).is_some() {
+        while self
+            .in_flight
+            .pop_front_if(|batch| batch.0 <= index)
+            .is_some()
+        {
             self.window = self.limits.0.min(self.window + 1);
         }
         match self.mode {
@@ -296,12 +300,12 @@ impl Model {
 
     pub fn check_log_read(&mut self, read: LogRead) -> Checked {
         let follower = self.followers.get_mut(&read.to);
-        let is_ready = |it: &&mut Follower| {
-            !(it.due.ends.is_empty() || it.is_reading || it.is_waiting() || it.is_full())
+        let is_ready = |peer: &&mut Follower| {
+            !(peer.due.ends.is_empty() || peer.is_reading || peer.is_waiting() || peer.is_full())
         };
         let Some(follower) = follower
             .filter(is_ready)
-            .filter(|it| it.next <= self.log.evicted)
+            .filter(|peer| peer.next <= self.log.evicted)
         else {
             return Err(format!("makes the needless {read:?}"));
         };
@@ -374,7 +378,7 @@ impl Model {
         compare(
             "ordered by id",
             true,
-            raft.progress().is_sorted_by_key(|it| it.id()),
+            raft.progress().is_sorted_by_key(|peer| peer.id()),
         )?;
         for actual in raft.progress() {
             let position = (
@@ -399,11 +403,11 @@ impl Model {
             let expected =
                 self.followers
                     .get(&actual.id())
-                    .map_or((own, (true, false), window), |it| {
-                        let window = (it.in_flight.len(), it.is_full(), it.is_waiting());
+                    .map_or((own, (true, false), window), |peer| {
+                        let window = (peer.in_flight.len(), peer.is_full(), peer.is_waiting());
                         (
-                            (it.mode, it.matched, it.next, it.round),
-                            (it.is_active, it.is_silent),
+                            (peer.mode, peer.matched, peer.next, peer.round),
+                            (peer.is_active, peer.is_silent),
                             window,
                         )
                     });
@@ -421,13 +425,13 @@ impl Model {
         let responsive = || {
             self.followers
                 .values()
-                .filter(|it| it.is_active || !it.is_silent)
+                .filter(|peer| peer.is_active || !peer.is_silent)
         };
-        let snapshot = |it: &Follower| match it.mode {
+        let snapshot = |peer: &Follower| match peer.mode {
             Mode::Snapshot(index) => Some(index),
             _ => None,
         };
-        let needed = responsive().map(|it| snapshot(it).unwrap_or(it.matched));
+        let needed = responsive().map(|peer| snapshot(peer).unwrap_or(peer.matched));
         compare("needed index", needed.min(), raft.needed_from())?;
         compare(
             "oldest snapshot sent",

@@ -6,7 +6,7 @@ use holdfast_raft::{
     Body, Change, Config, Configuration, Entry, GroupChange, Index, LogRead, Membership, Message,
     Mode, Nanos, NodeId, Raft, Recovered, Role, SnapshotMeta, SnapshotStatus, Term, Transition,
 };
-use holdfast_sim::draw::{Domain, Draws};
+use holdfast_sim::draw::{Domain, SeededRng};
 
 /// The first [`Domain::Workload`] entity of the episodes' RNG streams.
 const ENTITY: u64 = 1 << 45;
@@ -41,7 +41,7 @@ pub(super) enum Input {
     Evict(Index),
     LogRead(LogRead, Vec<Entry>),
     RestAfter(Nanos),
-    AskFirst(Vec<NodeId>, bool),
+    QueryPeersFirst(Vec<NodeId>, bool),
     ClusterMembers(Vec<NodeId>),
 }
 
@@ -108,7 +108,7 @@ pub(super) fn is_change(payload: &Bytes) -> bool {
 }
 
 pub(super) struct Generator {
-    draws: Draws,
+    rng: SeededRng,
     pub now: Nanos,
     /// The ids up to this one are mostly members, and the next one mostly is not.
     nodes: NodeId,
@@ -123,12 +123,12 @@ pub(super) struct Generator {
 
 impl Generator {
     pub fn new(seed: u64, episode: u32) -> Generator {
-        let mut draws = Draws::new(seed, Domain::Workload, ENTITY + u64::from(episode));
-        let nodes = *draws.pick(&[1, 2, 2, 3, 3, 3, 3, 4, 5, MAX_NODE - 1]);
-        let own = draws.range(1, nodes + 1);
+        let mut rng = SeededRng::new(seed, Domain::Workload, ENTITY + u64::from(episode));
+        let nodes = *rng.pick(&[1, 2, 2, 3, 3, 3, 3, 4, 5, MAX_NODE - 1]);
+        let own = rng.range(1, nodes + 1);
         Generator {
-            compacts: draws.chance(0.5),
-            draws,
+            compacts: rng.chance(0.5),
+            rng,
             now: 100,
             nodes,
             own,
@@ -139,17 +139,17 @@ impl Generator {
 
     /// Returns one of the values, or a neighbor of it.
     fn near(&mut self, values: &[u64]) -> u64 {
-        let value = *self.draws.pick(values);
-        value.saturating_add_signed(*self.draws.pick(&[0, 0, 0, 0, 0, 0, -1, -1, 1, -2]))
+        let value = *self.rng.pick(values);
+        value.saturating_add_signed(*self.rng.pick(&[0, 0, 0, 0, 0, 0, -1, -1, 1, -2]))
     }
 
     fn node(&mut self) -> NodeId {
-        let outsiders = u64::from(self.draws.chance(0.3));
-        self.draws.range(1, self.nodes + outsiders + 1)
+        let outsiders = u64::from(self.rng.chance(0.3));
+        self.rng.range(1, self.nodes + outsiders + 1)
     }
 
     fn peer(&mut self) -> NodeId {
-        let partner = self.partner.filter(|_| self.draws.chance(0.9));
+        let partner = self.partner.filter(|_| self.rng.chance(0.9));
         match partner.unwrap_or_else(|| self.node()) {
             id if id == self.own => self.peer(),
             id => id,
@@ -158,13 +158,13 @@ impl Generator {
 
     fn some_nodes(&mut self) -> Vec<NodeId> {
         (1..=self.nodes + 1)
-            .filter(|_| self.draws.chance(0.6))
+            .filter(|_| self.rng.chance(0.6))
             .collect()
     }
 
     fn membership(&mut self) -> Membership {
         let (mut voters, mut learners): (Vec<_>, Vec<_>) =
-            (1..=self.nodes).partition(|_| self.draws.chance(0.9));
+            (1..=self.nodes).partition(|_| self.rng.chance(0.9));
         if voters.is_empty() {
             voters.push(learners.remove(0));
         }
@@ -172,7 +172,7 @@ impl Generator {
     }
 
     fn changes(&mut self) -> (Vec<Change>, Transition) {
-        let count = *self.draws.pick(&[0, 0, 1, 1, 2, 3, 4]);
+        let count = *self.rng.pick(&[0, 0, 1, 1, 2, 3, 4]);
         let kinds = [
             Change::Voter,
             Change::Voter,
@@ -180,12 +180,12 @@ impl Generator {
             Change::Remove,
         ];
         let changes = (0..count)
-            .map(|_| self.draws.pick(&kinds)(self.draws.range(0, self.nodes + 2)))
+            .map(|_| self.rng.pick(&kinds)(self.rng.range(0, self.nodes + 2)))
             .collect();
         (
             changes,
             *self
-                .draws
+                .rng
                 .pick(&[Transition::Auto, Transition::Auto, Transition::Explicit]),
         )
     }
@@ -197,8 +197,8 @@ impl Generator {
     }
 
     fn payload(&mut self) -> Bytes {
-        if self.draws.chance(0.95) {
-            return Bytes::from_static(&b"cmd"[..self.draws.range(0, 4) as usize]);
+        if self.rng.chance(0.95) {
+            return Bytes::from_static(&b"cmd"[..self.rng.range(0, 4) as usize]);
         }
         let (changes, configuration, context) = (Vec::new(), self.group(), Bytes::new());
         GroupChange {
@@ -210,7 +210,7 @@ impl Generator {
     }
 
     fn payloads(&mut self) -> Vec<Bytes> {
-        match self.draws.range(0, 12) {
+        match self.rng.range(0, 12) {
             // Enough for more appends than the smallest window.
             0 => vec![Bytes::from_static(b"cmd"); 24],
             count => (0..=count / 5).map(|_| self.payload()).collect(),
@@ -229,23 +229,23 @@ impl Generator {
 
     pub fn config(&mut self) -> Config {
         let membership = self.membership();
-        let draws = &mut self.draws;
-        let (election_timeout, check_quorum) = (draws.range(2, 24), draws.chance(0.7));
+        let rng = &mut self.rng;
+        let (election_timeout, check_quorum) = (rng.range(2, 24), rng.chance(0.7));
         Config {
             id: self.own,
             membership,
             election_timeout,
-            heartbeat_interval: draws.magnitude(1, election_timeout - 1),
-            max_inflight_messages: *draws.pick(&[1, 2, 3, 9, 12, 20]),
-            max_inflight_bytes: *draws.pick(&[0, 0, 3, 6, 1_000]),
-            max_append_bytes: *draws.pick(&[1, 1, 3, 5, 100]),
-            max_uncommitted_bytes: *draws.pick(&[2, 6, 80, 200]),
-            max_apply_bytes: *draws.pick(&[1, 4, 100]),
-            max_pending_reads: *draws.pick(&[1, 3, 10]),
-            pre_vote: draws.chance(0.5),
+            heartbeat_interval: rng.magnitude(1, election_timeout - 1),
+            max_inflight_messages: *rng.pick(&[1, 2, 3, 9, 12, 20]),
+            max_inflight_bytes: *rng.pick(&[0, 0, 3, 6, 1_000]),
+            max_append_bytes: *rng.pick(&[1, 1, 3, 5, 100]),
+            max_uncommitted_bytes: *rng.pick(&[2, 6, 80, 200]),
+            max_apply_bytes: *rng.pick(&[1, 4, 100]),
+            max_pending_reads: *rng.pick(&[1, 3, 10]),
+            pre_vote: rng.chance(0.5),
             check_quorum,
-            lease_reads: check_quorum && draws.chance(0.5),
-            max_clock_drift_ppm: *draws.pick(&[0, 0, 200_000, 999_999]),
+            lease_reads: check_quorum && rng.chance(0.5),
+            max_clock_drift_ppm: *rng.pick(&[0, 0, 200_000, 999_999]),
             mutant: None,
         }
     }
@@ -254,7 +254,7 @@ impl Generator {
     pub fn invalid_config(&mut self, valid: &Config) -> Config {
         let mut config = valid.clone();
         let Membership { voters, learners } = &mut config.membership;
-        match self.draws.range(0, 10) {
+        match self.rng.range(0, 10) {
             0 => config.id = 0,
             1 => voters.insert(0, 0),
             2 => voters.insert(0, voters[0]),
@@ -271,10 +271,10 @@ impl Generator {
 
     pub fn recovered(&mut self) -> Recovered {
         let (mut recovered, mut term) = (Recovered::default(), 0);
-        let last = *self.draws.pick(&[0, 0, 0, 1, 3, 6, 12]);
-        let covered = self.draws.range(0, last + 1) * self.draws.range(0, 2);
+        let last = *self.rng.pick(&[0, 0, 0, 1, 3, 6, 12]);
+        let covered = self.rng.range(0, last + 1) * self.rng.range(0, 2);
         for index in 1..=last {
-            term += u64::from(term == 0 || self.draws.chance(0.3));
+            term += u64::from(term == 0 || self.rng.chance(0.3));
             if index == covered {
                 recovered.snapshot = self.snapshot(index, term);
             }
@@ -292,44 +292,44 @@ impl Generator {
         recovered.applied = self.near(&[covered]).clamp(covered, last);
         let state = &mut recovered.hard_state;
         (state.term, state.commit) = (self.near(&[term]), self.near(&[0, last / 2, last]));
-        state.vote = (state.term > 0 && self.draws.chance(0.5)).then(|| self.node());
+        state.vote = (state.term > 0 && self.rng.chance(0.5)).then(|| self.node());
         recovered
     }
 
     /// Returns the calls that directly follow a start.
     pub fn options(&mut self) -> Vec<Input> {
-        let ask_first = Input::AskFirst(self.some_nodes(), self.draws.chance(0.2));
-        let options = [ask_first, Input::RestAfter(self.draws.range(0, 4))];
+        let query_first = Input::QueryPeersFirst(self.some_nodes(), self.rng.chance(0.2));
+        let options = [query_first, Input::RestAfter(self.rng.range(0, 4))];
         options
             .into_iter()
-            .filter(|_| self.draws.chance(0.6))
+            .filter(|_| self.rng.chance(0.6))
             .collect()
     }
 
     pub fn input(&mut self, model: &Model, raft: &Raft) -> Input {
-        if self.draws.chance(1.0 / PHASE_STEPS) {
+        if self.rng.chance(1.0 / PHASE_STEPS) {
             self.favorites = self
                 .favorites
-                .map(|_| self.draws.magnitude(1, 30) as usize - 1);
+                .map(|_| self.rng.magnitude(1, 30) as usize - 1);
             self.partner = None;
-            self.partner = self.draws.chance(0.5).then(|| self.peer());
+            self.partner = self.rng.chance(0.5).then(|| self.peer());
         }
-        self.now += u64::from(self.draws.chance(0.2));
+        self.now += u64::from(self.rng.chance(0.2));
         let usual = usual_kinds(model);
         let (log, mut followers) = (&model.log, model.followers.iter());
-        let lagging = followers.find(|(_, it)| matches!(it.mode, Mode::Snapshot(_)));
+        let lagging = followers.find(|(_, peer)| matches!(peer.mode, Mode::Snapshot(_)));
         let kind = match self
-            .draws
+            .rng
             .range(0, if model.quiescence.is_resting { 4 } else { 32 })
         {
-            0 => *self.draws.pick(&[
+            0 => *self.rng.pick(&[
                 Kind::Replication,
                 Kind::Election,
                 Kind::Ballot,
                 Kind::Command,
                 Kind::Joining,
             ]),
-            1 => *self.draws.pick(&[
+            1 => *self.rng.pick(&[
                 Kind::Forwarding,
                 Kind::Report,
                 Kind::Proposal,
@@ -337,14 +337,14 @@ impl Generator {
                 Kind::Change,
                 Kind::Acknowledgement,
             ]),
-            2..9 => *self.draws.pick(usual),
+            2..9 => *self.rng.pick(usual),
             9..13 if !log.writes.is_empty() || log.applied < log.applying => Kind::Disk,
             13..16 if log.evicted < log.applied && self.compacts => Kind::Compaction,
             16..20 if lagging.is_some() => {
                 self.partner = lagging.map(|(id, _)| *id);
-                *self.draws.pick(&[Kind::Report, Kind::Acknowledgement])
+                *self.rng.pick(&[Kind::Report, Kind::Acknowledgement])
             }
-            _ => usual[self.draws.pick(&self.favorites) % usual.len()],
+            _ => usual[self.rng.pick(&self.favorites) % usual.len()],
         };
         match kind {
             Kind::Timeout => {
@@ -354,7 +354,7 @@ impl Generator {
             Kind::Disk => self.completion(model),
             Kind::Compaction => self.compaction(model),
             Kind::Proposal => Input::Propose(self.payloads()),
-            Kind::Read => Input::Read(self.draws.bits() % 100),
+            Kind::Read => Input::Read(self.rng.bits() % 100),
             Kind::Change => {
                 let (changes, transition) = self.changes();
                 Input::Change(changes, transition)
@@ -366,11 +366,11 @@ impl Generator {
 
     fn completion(&mut self, model: &Model) -> Input {
         let log = &model.log;
-        if let Some(read) = model.log_reads.first().filter(|_| self.draws.chance(0.5)) {
+        if let Some(read) = model.log_reads.first().filter(|_| self.rng.chance(0.5)) {
             let mut entries = log
                 .batch(read.first - 1, read.last, read.max_bytes)
                 .to_vec();
-            match self.draws.range(0, 16) {
+            match self.rng.range(0, 16) {
                 0 => entries.clear(),
                 1 => entries[0].term += 1,
                 2 => entries[0].index += 1,
@@ -379,7 +379,7 @@ impl Generator {
             return Input::LogRead(*read, entries);
         }
         match log.writes.front() {
-            Some(write) if log.applied == log.applying || self.draws.chance(0.6) => {
+            Some(write) if log.applied == log.applying || self.rng.chance(0.6) => {
                 Input::Persisted(write.id)
             }
             _ => Input::Applied(self.near(&[log.applying]).min(log.applying)),
@@ -391,14 +391,14 @@ impl Generator {
         let index = self
             .near(&[log.applied, log.applied, log.evicted])
             .min(log.applied);
-        match self.draws.range(0, 12) {
-            0..8 if log.snapshot.index < log.applied || self.draws.chance(0.1) => {
+        match self.rng.range(0, 12) {
+            0..8 if log.snapshot.index < log.applied || self.rng.chance(0.1) => {
                 Input::SnapshotTaken(self.snapshot(index, log.term(index)))
             }
             0..4 => Input::Evict(index),
             4..9 => Input::Compact(index),
             9 => Input::SnapshotOffered(
-                self.draws
+                self.rng
                     .chance(0.5)
                     .then(|| self.snapshot(index, log.term(index))),
             ),
@@ -407,7 +407,7 @@ impl Generator {
     }
 
     fn command(&mut self, kind: Kind, model: &Model) -> Input {
-        match (kind, self.draws.range(0, 8)) {
+        match (kind, self.rng.range(0, 8)) {
             (Kind::Report, 0 | 1) => Input::Unreachable(self.peer()),
             (Kind::Report, 2 | 3) => Input::Partial(self.peer()),
             (Kind::Report, 4 | 5) => Input::SnapshotSent(self.peer(), SnapshotStatus::Failed),
@@ -415,7 +415,7 @@ impl Generator {
             (_, 0) => Input::KeepCommit,
             (_, 1 | 2) => Input::Campaign,
             (_, 3) => Input::CampaignSoon,
-            (_, 4) if model.role != Role::Leader || self.draws.chance(0.2) => Input::ForgetLeader,
+            (_, 4) if model.role != Role::Leader || self.rng.chance(0.2) => Input::ForgetLeader,
             _ => Input::Transfer(self.node()),
         }
     }
@@ -431,8 +431,8 @@ impl Generator {
         );
         let mut term = match kind {
             Kind::Election => self.near(&[own, own + 1, own + 1]),
-            _ if self.draws.chance(newer) => own + 1,
-            _ => own.saturating_sub(u64::from(self.draws.chance(0.05))),
+            _ if self.rng.chance(newer) => own + 1,
+            _ => own.saturating_sub(u64::from(self.rng.chance(0.05))),
         }
         .max(1);
         let mut from = self.peer();
@@ -445,7 +445,7 @@ impl Generator {
                     .unwrap_or(from);
                 self.replication(model, term)
             }
-            Kind::Joining if model.joining.is_some() && self.draws.chance(0.15) => {
+            Kind::Joining if model.joining.is_some() && self.rng.chance(0.15) => {
                 return Input::ClusterMembers(self.some_nodes());
             }
             Kind::Joining => self.joining(model),
@@ -457,10 +457,10 @@ impl Generator {
                 pre: true,
                 granted: true,
             } => term += 1,
-            Body::Ask { .. } | Body::Answer { .. } if self.draws.chance(0.7) => term = 0,
+            Body::Ask { .. } | Body::Answer { .. } if self.rng.chance(0.7) => term = 0,
             // A candidate that installs a snapshot may win without being a member, which the specification leaves open.
             Body::Snapshot { meta }
-                if model.leader.is_some() && term == own && self.draws.chance(0.4) =>
+                if model.leader.is_some() && term == own && self.rng.chance(0.4) =>
             {
                 return Input::SnapshotReceived(meta.clone());
             }
@@ -472,7 +472,7 @@ impl Generator {
             term,
             body,
         };
-        match self.draws.chance(if kind == Kind::Replication {
+        match self.rng.chance(if kind == Kind::Replication {
             0.08
         } else {
             0.01
@@ -483,7 +483,7 @@ impl Generator {
     }
 
     fn corrupt(&mut self, mut message: Message) -> Message {
-        match (&mut message.body, self.draws.range(0, 6)) {
+        match (&mut message.body, self.rng.range(0, 6)) {
             (Body::Append { entries, .. }, 0) if !entries.is_empty() => entries[0].index += 1,
             (Body::Append { entries, .. }, 1) if !entries.is_empty() => {
                 entries[0].term = message.term + 1
@@ -496,7 +496,7 @@ impl Generator {
             ) if !entries.is_empty() => *prev_term = entries[0].term + 1,
             (Body::Snapshot { meta }, 0 | 1) => meta.index = 0,
             (Body::Snapshot { meta }, 2) => meta.term = message.term + 1,
-            (_, 3) => message.from = *self.draws.pick(&[0, self.own]),
+            (_, 3) => message.from = *self.rng.pick(&[0, self.own]),
             (Body::Ask { .. } | Body::Answer { .. }, _) | (_, 4) => message.to += 1,
             _ => message.term = 0,
         }
@@ -515,7 +515,7 @@ impl Generator {
             log.evicted,
         ]);
         let term = log.term(index.min(log.last()));
-        let term = if self.draws.chance(0.3) {
+        let term = if self.rng.chance(0.3) {
             self.near(&[term, max_term])
         } else {
             term
@@ -527,9 +527,9 @@ impl Generator {
         let (last, last_term) = self.position(model, term);
         let (commit, round) = (
             self.near(&[0, model.log.commit, last + 1]),
-            self.draws.range(0, 9),
+            self.rng.range(0, 9),
         );
-        match self.draws.range(0, 16) {
+        match self.rng.range(0, 16) {
             0 | 1 => return Body::Heartbeat { commit, round },
             2..5 => {
                 return Body::Rest {
@@ -547,13 +547,13 @@ impl Generator {
             _ => {}
         }
         let (mut entries, mut min_term) = (Vec::new(), last_term.max(1));
-        for index in (last + 1..).take(self.draws.range(0, 5) as usize) {
+        for index in (last + 1..).take(self.rng.range(0, 5) as usize) {
             let entry = match model.log.entries.get(index as usize) {
-                Some(own) if (min_term..=term).contains(&own.term) && self.draws.chance(0.7) => {
+                Some(own) if (min_term..=term).contains(&own.term) && self.rng.chance(0.7) => {
                     own.clone()
                 }
                 _ => Entry {
-                    term: *self.draws.pick(&[min_term, term]),
+                    term: *self.rng.pick(&[min_term, term]),
                     index,
                     payload: self.payload(),
                 },
@@ -572,11 +572,11 @@ impl Generator {
     fn response(&mut self, kind: Kind, model: &Model, from: NodeId) -> Body {
         let (last, rounds) = (model.log.last(), model.leadership.rounds.len() as u64);
         let follower = model.followers.get(&from);
-        let (matched, sent) = follower.map_or((0, 0), |it| (it.matched, it.next - 1));
+        let (matched, sent) = follower.map_or((0, 0), |peer| (peer.matched, peer.next - 1));
         match kind {
             Kind::Election => {
                 let (last_index, last_term) = self.position(model, model.term + 1);
-                let (pre, transfer) = (self.draws.chance(0.5), self.draws.chance(0.2));
+                let (pre, transfer) = (self.rng.chance(0.5), self.rng.chance(0.2));
                 Body::Vote {
                     last_index,
                     last_term,
@@ -585,8 +585,8 @@ impl Generator {
                 }
             }
             Kind::Ballot => Body::VoteReply {
-                pre: (model.role == Role::PreCandidate) == self.draws.chance(0.9),
-                granted: self.draws.chance(0.85),
+                pre: (model.role == Role::PreCandidate) == self.rng.chance(0.9),
+                granted: self.rng.chance(0.85),
             },
             Kind::Acknowledgement => Body::Appended {
                 matched: self.near(&[matched, matched + 1, sent, sent, last]),
@@ -608,10 +608,10 @@ impl Generator {
     }
 
     fn forwarding(&mut self, model: &Model) -> Body {
-        let incarnation = model.incarnation ^ u64::from(self.draws.chance(0.2));
+        let incarnation = model.incarnation ^ u64::from(self.rng.chance(0.2));
         let number = self.near(&[1, 2, PROPOSAL_WINDOW + 1, 2 * PROPOSAL_WINDOW + 1]);
         let (context, index) = (number, model.log.commit);
-        match self.draws.range(0, 7) + if model.role == Role::Leader { 3 } else { 0 } {
+        match self.rng.range(0, 7) + if model.role == Role::Leader { 3 } else { 0 } {
             0 | 1 => Body::ReadIndexReply {
                 incarnation,
                 context,
@@ -639,25 +639,25 @@ impl Generator {
     }
 
     fn joining(&mut self, model: &Model) -> Body {
-        let incarnation = model.incarnation ^ u64::from(self.draws.chance(0.15));
-        match (self.draws.range(0, 10), &model.joining) {
+        let incarnation = model.incarnation ^ u64::from(self.rng.chance(0.15));
+        match (self.rng.range(0, 10), &model.joining) {
             (0, _) => Body::Admit {
                 incarnation,
-                until: self.draws.range(0, 4),
+                until: self.rng.range(0, 4),
             },
             (1, _) | (3.., None) => Body::Ask { incarnation },
             (choice, _) => Body::Answer {
-                incarnation: if choice == 2 && self.draws.chance(0.5) {
+                incarnation: if choice == 2 && self.rng.chance(0.5) {
                     0
                 } else {
                     incarnation
                 },
-                has_log: self.draws.chance(0.2),
-                is_member: self.draws.chance(0.7),
+                has_log: self.rng.chance(0.2),
+                is_member: self.rng.chance(0.7),
                 leader: self
-                    .draws
+                    .rng
                     .chance(0.3)
-                    .then(|| self.draws.range(1, MAX_NODE + 1)),
+                    .then(|| self.rng.range(1, MAX_NODE + 1)),
             },
         }
     }

@@ -87,7 +87,7 @@ impl Model {
         self.is_voter(id) || self.group.learners.contains(&id)
     }
 
-    pub fn is_alone(&self) -> bool {
+    pub fn is_sole_voter(&self) -> bool {
         self.group.voters == [self.config.id] && self.group.outgoing.is_empty()
     }
 
@@ -99,7 +99,7 @@ impl Model {
     pub fn ignores(&self, from: NodeId) -> bool {
         match self.joining {
             Some(_) => self.term == 0,
-            None => self.is_alone() && !self.is_member(from),
+            None => self.is_sole_voter() && !self.is_member(from),
         }
     }
 
@@ -167,7 +167,7 @@ impl Model {
         }
     }
 
-    fn answer(&mut self, to: NodeId, incarnation: u64) {
+    fn respond(&mut self, to: NodeId, incarnation: u64) {
         let (has_log, is_member, leader) = (self.log.last() > 0, self.is_member(to), self.leader);
         self.send(
             to,
@@ -185,13 +185,13 @@ impl Model {
         let committed = (self.log.term(self.log.commit), self.log.commit);
         let is_removed = !self.is_member(candidate) && end < committed;
         if is_removed {
-            self.answer(candidate, 0);
+            self.respond(candidate, 0);
         }
         is_removed
     }
 
     pub fn start_joining(&mut self, others: &[NodeId], has_begun: bool) {
-        if self.log.last() == 0 && (has_begun || !self.is_alone()) {
+        if self.log.last() == 0 && (has_begun || !self.is_sole_voter()) {
             let joining = self.joining.insert(Joining::default());
             (joining.next_query, joining.has_begun) = (self.now, has_begun);
             joining.others = others.to_vec();
@@ -200,12 +200,19 @@ impl Model {
 
     pub fn query_peers(&mut self) {
         let (peers, incarnation) = (self.peers(), self.incarnation);
-        let Some(joining) = self.joining.as_mut().filter(|it| it.next_query <= self.now) else {
+        let Some(joining) = self
+            .joining
+            .as_mut()
+            .filter(|entry| entry.next_query <= self.now)
+        else {
             return;
         };
         joining.next_query = self.now + self.config.heartbeat_interval;
         let is_known = |id: &NodeId| {
-            let is_leader = joining.responses.iter().any(|it| it.leader == Some(*id));
+            let is_leader = joining
+                .responses
+                .iter()
+                .any(|entry| entry.leader == Some(*id));
             is_leader
                 || [&peers, &joining.others, &joining.cluster]
                     .iter()
@@ -235,7 +242,7 @@ impl Model {
                 },
                 Some(joining),
             ) if incarnation == self.incarnation => {
-                joining.responses.retain(|it| it.from != from);
+                joining.responses.retain(|response| response.from != from);
                 joining.responses.push(Response {
                     from,
                     term,
@@ -259,7 +266,7 @@ impl Model {
     /// A leader admits a member without a disk once it has committed an entry without it.
     fn receive_query(&mut self, from: NodeId, term: Term, incarnation: u64) {
         let (until, admissions) = (self.log.commit, &self.leadership.admissions);
-        let barrier = admissions.get(&from).filter(|it| it.0 == incarnation);
+        let barrier = admissions.get(&from).filter(|entry| entry.0 == incarnation);
         match (self.followers.get_mut(&from).filter(|_| term == 0), barrier) {
             (Some(_), Some(&(_, barrier))) if barrier <= until => {
                 return self.send(from, Body::Admit { incarnation, until });
@@ -273,22 +280,27 @@ impl Model {
             }
             _ => {}
         }
-        self.answer(from, incarnation);
+        self.respond(from, incarnation);
     }
 
     /// Bootstraps the group if the responses prove that nothing has ever been committed.
     fn bootstrap(&mut self) {
         let Some(joining) = &self.joining else { return };
         let (own, responses) = (self.config.id, &joining.responses);
-        let has_reported = |id: &NodeId| *id == own || responses.iter().any(|it| it.from == *id);
+        let has_reported =
+            |id: &NodeId| *id == own || responses.iter().any(|response| response.from == *id);
         let (voters, cluster) = (&self.group.voters, &joining.cluster);
         let silent = voters.iter().filter(|id| !has_reported(id)).count();
         let have_left = cluster.contains(&own) && cluster.iter().all(has_reported);
         let is_complete = silent == 0 || (have_left && 2 * silent < voters.len());
-        let is_new = !joining.has_begun && responses.iter().all(|it| !it.has_log);
+        let is_new = !joining.has_begun && responses.iter().all(|response| !response.has_log);
         if is_complete && is_new && voters.contains(&own) {
             // The node may have voted in any term that a peer has seen.
-            let highest = responses.iter().map(|it| it.term).max().unwrap_or(0);
+            let highest = responses
+                .iter()
+                .map(|response| response.term)
+                .max()
+                .unwrap_or(0);
             if self.term == 0 && highest > 0 {
                 (self.term, self.vote) = (highest, Some(own));
             }
@@ -298,7 +310,8 @@ impl Model {
     }
 
     pub fn finish_joining(&mut self) {
-        let has_caught_up = |it: &mut Joining| self.log.last() > 0 && self.log.commit >= it.until;
+        let has_caught_up =
+            |joining: &mut Joining| self.log.last() > 0 && self.log.commit >= joining.until;
         if self.joining.take_if(has_caught_up).is_some() {
             self.reset_timer();
         }
@@ -313,13 +326,18 @@ impl Model {
 
         let waiting = self.joining.as_ref().map(|joining| {
             let mut silent = self.peers();
-            silent.retain(|id| joining.responses.iter().all(|it| it.from != *id));
-            let with_log = || joining.responses.iter().filter(|it| it.has_log);
+            silent.retain(|id| {
+                joining
+                    .responses
+                    .iter()
+                    .all(|response| response.from != *id)
+            });
+            let with_log = || joining.responses.iter().filter(|response| response.has_log);
             Waiting {
                 silent,
                 has_log: with_log().next().is_some(),
-                is_stranger: with_log().any(|it| !it.is_member),
-                leader: with_log().find_map(|it| it.leader),
+                is_stranger: with_log().any(|response| !response.is_member),
+                leader: with_log().find_map(|response| response.leader),
             }
         });
         compare("waiting", waiting, raft.waiting())

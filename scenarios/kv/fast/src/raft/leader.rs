@@ -69,7 +69,7 @@ impl Model {
     }
 
     pub fn propose(&mut self, payloads: &[Bytes]) -> Result<Proposal, ProposeError> {
-        let bytes: u64 = payloads.iter().map(|it| it.len() as u64).sum();
+        let bytes: u64 = payloads.iter().map(|payload| payload.len() as u64).sum();
         let used = self.leadership.uncommitted;
         match self.leader {
             _ if payloads.iter().any(is_change) => Err(ProposeError::Reserved),
@@ -180,8 +180,10 @@ impl Model {
             .proposals
             .entry((from, incarnation))
             .or_default();
-        let is_recent = seen.last().is_none_or(|it| number + PROPOSAL_WINDOW > *it);
-        let commands = Vec::from_iter(payloads.iter().filter(|it| !is_change(it)).cloned());
+        let is_recent = seen
+            .last()
+            .is_none_or(|item| number + PROPOSAL_WINDOW > *item);
+        let commands = Vec::from_iter(payloads.iter().filter(|item| !is_change(item)).cloned());
         let is_due = seen.insert(number) && is_recent && !commands.is_empty();
         if is_due && !(is_member && self.propose(&commands).is_ok()) {
             self.send(
@@ -204,7 +206,7 @@ impl Model {
 
     /// Commits the last entry that is durable on a quorum, if it is of this term (section 5.4.2).
     pub fn commit_replicated(&mut self) {
-        let index = self.quorum_value(self.log.stable, |it| it.matched);
+        let index = self.quorum_value(self.log.stable, |peer| peer.matched);
         if index > self.log.commit && self.log.term(index) == self.term {
             self.log.commit = index;
             self.release_reads();
@@ -228,9 +230,10 @@ impl Model {
                 let events = self
                     .followers
                     .iter_mut()
-                    .filter_map(|(id, it)| it.check_activity(*id));
+                    .filter_map(|(id, peer)| peer.check_activity(*id));
                 self.expected.extend(events.map(Output::Event));
-                if !self.has_quorum(|id| self.followers.get(&id).is_none_or(|it| !it.is_silent)) {
+                if !self.has_quorum(|id| self.followers.get(&id).is_none_or(|peer| !peer.is_silent))
+                {
                     self.emit(Event::LostQuorum);
                     return self.enter(self.term, Role::Follower);
                 }
@@ -250,13 +253,13 @@ impl Model {
             || !self.leadership.reads.is_empty()
             || self.leadership.transfer.is_some()
             || !self.group.outgoing.is_empty();
-        let mut responsive = self.followers.values().filter(|it| !it.is_silent);
+        let mut responsive = self.followers.values().filter(|peer| !peer.is_silent);
         let is_quiet = quiescence
             .after
             .is_some_and(|after| self.now - quiescence.last_request >= after);
         is_quiet
             && !has_work
-            && responsive.all(|it| (it.mode, it.matched) == (Mode::Replicate, last))
+            && responsive.all(|peer| (peer.mode, peer.matched) == (Mode::Replicate, last))
     }
 
     fn start_round(&mut self) {
@@ -286,7 +289,7 @@ impl Model {
 
     fn confirm_round(&mut self) {
         let started = self.leadership.rounds.len() as u64;
-        let round = self.quorum_value(started, |it| it.round);
+        let round = self.quorum_value(started, |peer| peer.round);
         if round > self.leadership.confirmed {
             self.leadership.confirmed = round;
             if started - round < RECENT_ROUNDS {
@@ -298,7 +301,7 @@ impl Model {
         let have_agreed = |round| {
             self.followers
                 .values()
-                .all(|it| it.is_silent || it.round >= round)
+                .all(|peer| peer.is_silent || peer.round >= round)
         };
         if self.quiescence.round.is_some_and(have_agreed) {
             self.quiesce();
@@ -357,7 +360,11 @@ impl Model {
             return;
         }
         let (confirmed, mut reads) = (self.leadership.confirmed, 0);
-        while let Some((_, read)) = self.leadership.reads.pop_front_if(|it| it.0 <= confirmed) {
+        while let Some((_, read)) = self
+            .leadership
+            .reads
+            .pop_front_if(|entry| entry.0 <= confirmed)
+        {
             self.serve(read);
             reads += 1;
         }
@@ -369,7 +376,7 @@ impl Model {
             .leadership
             .reads
             .front()
-            .is_some_and(|it| it.0 > started)
+            .is_some_and(|entry| entry.0 > started)
         {
             self.start_round();
         }
@@ -392,7 +399,11 @@ impl Model {
     }
 
     pub fn request_transfer(&mut self, from: NodeId, to: NodeId) {
-        let is_new = self.leadership.transfer.is_none_or(|it| it.0 != to) && self.is_voter(to);
+        let is_new = self
+            .leadership
+            .transfer
+            .is_none_or(|transfer| transfer.0 != to)
+            && self.is_voter(to);
         match (self.followers.get_mut(&to), self.leader) {
             (Some(follower), _) if is_new && self.role == Role::Leader => {
                 if follower.matched < self.log.last() {
@@ -411,7 +422,10 @@ impl Model {
 
     /// Orders a follower to campaign, if it is the successor and has all entries (section 3.10 of the dissertation).
     fn order_campaign(&mut self, to: NodeId) {
-        let is_successor = self.leadership.transfer.is_some_and(|it| it.0 == to);
+        let is_successor = self
+            .leadership
+            .transfer
+            .is_some_and(|transfer| transfer.0 == to);
         if is_successor && self.followers[&to].matched == self.log.last() {
             self.leadership.has_ordered_campaign = true;
             self.send(to, Body::TimeoutNow);

@@ -37,7 +37,7 @@ pub(super) struct Log {
     last_write: u64,
     stored: HardState,
     /// The commit index that must survive a restart, and whether this step has asked for it.
-    kept_commit: (Index, bool),
+    durable_commit: (Index, bool),
     /// The first entry and the snapshot that this step must write.
     unwritten: (Option<Index>, Option<SnapshotMeta>),
 }
@@ -58,7 +58,7 @@ impl Log {
         let mut changes = log
             .entries
             .iter()
-            .filter(|it| GroupChange::of(it).is_some());
+            .filter(|entry| GroupChange::of(entry).is_some());
         let implied = changes.nth_back(1).map_or(0, |entry| entry.index);
         let hint = recovered.hard_state.commit.min(log.last());
         Log {
@@ -154,7 +154,7 @@ impl Log {
     }
 
     pub fn keep_commit(&mut self, index: Index) {
-        self.kept_commit = (self.kept_commit.0.max(index), true);
+        self.durable_commit = (self.durable_commit.0.max(index), true);
     }
 
     /// Checks that a step writes what it has changed, and nothing else.
@@ -165,7 +165,7 @@ impl Log {
         own_vote: Option<(Term, Role)>,
     ) -> Checked {
         let (first, snapshot) = std::mem::take(&mut self.unwritten);
-        let may_store_commit = std::mem::take(&mut self.kept_commit.1);
+        let may_store_commit = std::mem::take(&mut self.durable_commit.1);
         let has_voted = (self.stored.term, self.stored.vote) != (term, vote);
         let has_changes = first.is_some() || snapshot.is_some() || has_voted;
         if let Some(write) = write {
@@ -192,7 +192,7 @@ impl Log {
         let stored = self.stored.commit;
         compare(
             "stored commit index",
-            stored.max(self.kept_commit.0),
+            stored.max(self.durable_commit.0),
             stored,
         )
     }

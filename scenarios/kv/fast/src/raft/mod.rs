@@ -127,7 +127,7 @@ fn step(raft: &mut Raft, model: &mut Model, input: Input) -> Checked {
         Input::Evict(index) => raft.evict(index),
         Input::LogRead(read, entries) => raft.handle_log_read(read, entries),
         Input::RestAfter(quiet) => raft.rest_after(now, quiet),
-        Input::AskFirst(others, has_begun) => raft.ask_others_first(now, others, has_begun),
+        Input::QueryPeersFirst(others, has_begun) => raft.ask_others_first(now, others, has_begun),
         Input::ClusterMembers(members) => raft.note_cluster_members(members),
     }
     Ok(())
@@ -148,8 +148,12 @@ impl Model {
         while let Some(output) = raft.poll_output() {
             match output {
                 Output::Persist(mut persist) if write.is_none() => {
-                    if let Some(held) = persist.after.iter().find(|it| !is_promise(&it.body)) {
-                        return Err(format!("delays {held:?} until a write is durable"));
+                    if let Some(delayed) = persist
+                        .after
+                        .iter()
+                        .find(|message| !is_promise(&message.body))
+                    {
+                        return Err(format!("delays {delayed:?} until a write is durable"));
                     }
                     actual.extend(persist.after.drain(..).map(Output::Send));
                     write = Some(persist);

@@ -138,7 +138,7 @@ impl Model {
             Input::RestAfter(quiet) => {
                 (self.quiescence.after, self.quiescence.last_request) = (Some(quiet), self.now);
             }
-            Input::AskFirst(ref others, has_begun) => self.start_joining(others, has_begun),
+            Input::QueryPeersFirst(ref others, has_begun) => self.start_joining(others, has_begun),
             Input::ClusterMembers(ref members) => {
                 if let Some(joining) = &mut self.joining {
                     joining.cluster.clone_from(members);
@@ -371,9 +371,11 @@ impl Model {
                 && log.entries[entry.index as usize] != **entry
         };
         let has_prev = log.has(prev_index, prev_term);
-        let contradicted =
-            Some(prev_index).filter(|it| !has_prev && (log.evicted..=log.commit).contains(it));
-        if let Some(index) = contradicted.or(entries.iter().find(is_changed).map(|it| it.index)) {
+        let contradicted = Some(prev_index)
+            .filter(|entry| !has_prev && (log.evicted..=log.commit).contains(entry));
+        if let Some(index) =
+            contradicted.or(entries.iter().find(is_changed).map(|entry| entry.index))
+        {
             self.emit(Event::Contradiction { index });
             return None;
         }

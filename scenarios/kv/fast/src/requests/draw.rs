@@ -8,9 +8,9 @@ use bytes::Bytes;
 use holdfast_kv_core::{
     Compare, CompareWith, Comparison, Delete, KeyRange, KvCommand, Put, RangeRead, Step, Txn,
 };
-use holdfast_replica::MAX_KEPT_OUTCOME;
+use holdfast_replica::MAX_CACHED_OUTCOME;
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     plan::FaultPlan,
 };
 
@@ -57,19 +57,23 @@ enum Kind {
 
 impl Taste {
     pub fn new(plan: &FaultPlan, chosen: &Chosen) -> Self {
-        let mut draws = Draws::new(plan.seed, Domain::Workload, TASTE);
+        let mut rng = SeededRng::new(plan.seed, Domain::Workload, TASTE);
         // Each client must write and read after the last fault.
         let mut kinds = [Kind::Put, Kind::Range].repeat(8);
         kinds.push(Kind::Compact);
         for kind in [Kind::Delete, Kind::Txn, Kind::Txn, Kind::Watch] {
-            kinds.extend([kind].repeat(*draws.pick(&[0, 2, 6])));
+            kinds.extend([kind].repeat(*rng.pick(&[0, 2, 6])));
         }
         let mut edges = vec![128, 512, chosen.settings.max_command_bytes.min(4_096)];
         if chosen.lengths == Lengths::LONG {
-            edges = vec![MAX_KEPT_OUTCOME / 2, MAX_KEPT_OUTCOME, 2 * MAX_KEPT_OUTCOME];
+            edges = vec![
+                MAX_CACHED_OUTCOME / 2,
+                MAX_CACHED_OUTCOME,
+                2 * MAX_CACHED_OUTCOME,
+            ];
         }
         Taste {
-            keys: draws.range(2, KEYS.len() as u64 + 1) as usize,
+            keys: rng.range(2, KEYS.len() as u64 + 1) as usize,
             kinds,
             long: 2.0 * chosen.lengths.share,
             edges,
@@ -81,7 +85,7 @@ impl Taste {
 pub(super) struct Drawer<'a> {
     taste: &'a Taste,
     at: Position,
-    draws: Draws,
+    rng: SeededRng,
 }
 
 impl<'a> Drawer<'a> {
@@ -89,12 +93,12 @@ impl<'a> Drawer<'a> {
         Drawer {
             taste,
             at,
-            draws: Draws::new(seed, Domain::Workload, 0),
+            rng: SeededRng::new(seed, Domain::Workload, 0),
         }
     }
 
     pub fn request(&mut self) -> Request {
-        let command = match *self.draws.pick(&self.taste.kinds) {
+        let command = match *self.rng.pick(&self.taste.kinds) {
             Kind::Put => KvCommand::Put(self.put()),
             Kind::Delete => KvCommand::Delete(self.delete()),
             Kind::Compact => KvCommand::Compact {
@@ -107,7 +111,7 @@ impl<'a> Drawer<'a> {
             }),
             Kind::Range => {
                 let (keys, limit) = (self.range(), self.limit());
-                let revision = self.draws.chance(0.5).then(|| self.revision());
+                let revision = self.rng.chance(0.5).then(|| self.revision());
                 return Request::Range {
                     keys,
                     revision,
@@ -122,31 +126,31 @@ impl<'a> Drawer<'a> {
         Request::Command(command.encode())
     }
 
-    fn up_to<T>(&mut self, most: u64, draw: fn(&mut Self) -> T) -> Vec<T> {
-        (0..self.draws.range(0, most + 1))
+    fn up_to<T>(&mut self, max: u64, draw: fn(&mut Self) -> T) -> Vec<T> {
+        (0..self.rng.range(0, max + 1))
             .map(|_| draw(self))
             .collect()
     }
 
     fn key(&mut self) -> Bytes {
-        match self.draws.chance(0.01) {
+        match self.rng.chance(0.01) {
             true => Bytes::new(),
-            false => Bytes::from_static(self.draws.pick::<&[u8]>(&KEYS[..self.taste.keys])),
+            false => Bytes::from_static(self.rng.pick::<&[u8]>(&KEYS[..self.taste.keys])),
         }
     }
 
     fn value(&mut self) -> Bytes {
         // Always generate both, so that a plan with only short values has otherwise identical requests.
-        let short = Bytes::from_static(self.draws.pick::<&[u8]>(&VALUES));
-        let length = self.draws.pick(&self.taste.edges) + 2 - self.draws.magnitude(1, 100) as usize;
-        match self.draws.unit() < self.taste.long {
+        let short = Bytes::from_static(self.rng.pick::<&[u8]>(&VALUES));
+        let length = self.rng.pick(&self.taste.edges) + 2 - self.rng.magnitude(1, 100) as usize;
+        match self.rng.unit() < self.taste.long {
             true => vec![length as u8; length].into(),
             false => short,
         }
     }
 
     fn range(&mut self) -> KeyRange {
-        match self.draws.range(0, 6) {
+        match self.rng.range(0, 6) {
             0 | 1 => KeyRange::key(self.key()),
             2 => KeyRange::between(self.key(), self.key()),
             3 => KeyRange::from(self.key()),
@@ -156,34 +160,34 @@ impl<'a> Drawer<'a> {
     }
 
     fn limit(&mut self) -> usize {
-        *self.draws.pick(&[0, 1, 2, 3, 20, 20])
+        *self.rng.pick(&[0, 1, 2, 3, 20, 20])
     }
 
     /// Returns a revision close to the newest or the oldest one, on either side.
     fn revision(&mut self) -> u64 {
         let edge = *self
-            .draws
+            .rng
             .pick(&[self.at.newest, self.at.newest, self.at.oldest]);
-        edge.saturating_add_signed(*self.draws.pick(&[-9, -3, -2, -1, -1, 0, 0, 0, 1, 3]))
+        edge.saturating_add_signed(*self.rng.pick(&[-9, -3, -2, -1, -1, 0, 0, 0, 1, 3]))
     }
 
     fn put(&mut self) -> Put {
         Put {
             key: self.key(),
             value: self.value(),
-            return_previous: self.draws.chance(0.5),
+            return_previous: self.rng.chance(0.5),
         }
     }
 
     fn delete(&mut self) -> Delete {
         Delete {
             keys: self.range(),
-            return_previous: self.draws.chance(0.5),
+            return_previous: self.rng.chance(0.5),
         }
     }
 
     fn step(&mut self) -> Step {
-        match self.draws.range(0, 5) {
+        match self.rng.range(0, 5) {
             0 | 1 => Step::Put(self.put()),
             2 => Step::Delete(self.delete()),
             _ => Step::Range(RangeRead {
@@ -195,16 +199,16 @@ impl<'a> Drawer<'a> {
 
     fn compare(&mut self) -> Compare {
         use Comparison::{Equal, Greater, Less, NotEqual};
-        let with = match self.draws.range(0, 6) {
+        let with = match self.rng.range(0, 6) {
             0 => CompareWith::CreateRevision(0),
             1 => CompareWith::CreateRevision(self.revision()),
             2 => CompareWith::ModRevision(self.revision()),
-            3 => CompareWith::Version(self.draws.range(0, 4)),
+            3 => CompareWith::Version(self.rng.range(0, 4)),
             _ => CompareWith::Value(self.value()),
         };
         Compare {
             key: self.key(),
-            comparison: *self.draws.pick(&[Equal, NotEqual, Greater, Less]),
+            comparison: *self.rng.pick(&[Equal, NotEqual, Greater, Less]),
             with,
         }
     }

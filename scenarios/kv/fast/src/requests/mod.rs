@@ -18,7 +18,7 @@ use holdfast_raft::Entry;
 use holdfast_replica::{Consistency, Envelope, Outcome, Target};
 use holdfast_sim::{
     check::Violation,
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     fast::Workload,
     plan::FaultPlan,
 };
@@ -60,7 +60,7 @@ pub struct Position {
 
 #[derive(Clone)]
 struct Client {
-    draws: Draws,
+    rng: SeededRng,
     has_session: bool,
     /// The number of commands that had been applied when the client's call started.
     called_after: usize,
@@ -84,10 +84,10 @@ pub struct Requests {
 impl Requests {
     pub fn new(plan: &FaultPlan, chosen: &Chosen, mean_pause: u64) -> Self {
         let client = |number: u32| {
-            let mut draws = Draws::new(plan.seed, Domain::Workload, number.into());
+            let mut rng = SeededRng::new(plan.seed, Domain::Workload, number.into());
             Client {
-                has_session: draws.chance(chosen.sessions),
-                draws,
+                has_session: rng.chance(chosen.sessions),
+                rng,
                 called_after: 0,
             }
         };
@@ -117,13 +117,16 @@ impl Requests {
         &self,
         at: Position,
         keys: &KeyRange,
-        asked: u64,
+        requested: u64,
         limit: usize,
     ) -> Result<RangeResult, KvError> {
-        at.keeps(asked)?;
-        let map = self.model.ever_at(asked).filter(|_| asked <= at.newest);
+        at.keeps(requested)?;
+        let map = self
+            .model
+            .ever_at(requested)
+            .filter(|_| requested <= at.newest);
         let map = map.ok_or(KvError::Future {
-            asked,
+            asked: requested,
             revision: at.newest,
         })?;
         Ok(limited(in_range(map, keys), limit))
@@ -138,10 +141,10 @@ impl Requests {
         limit: usize,
     ) -> Result<Events, KvError> {
         at.keeps(from)?;
-        let (mut revisions, mut next, mut told) = (Vec::new(), from, 0);
-        while next <= at.newest && told < limit {
+        let (mut revisions, mut next, mut count) = (Vec::new(), from, 0);
+        while next <= at.newest && count < limit {
             let events = self.model.events_at(keys, next);
-            told += events.len();
+            count += events.len();
             if !events.is_empty() {
                 revisions.push((next, events));
             }
@@ -188,10 +191,10 @@ impl Requests {
 }
 
 impl Position {
-    fn keeps(self, asked: u64) -> Result<(), KvError> {
-        match asked < self.oldest {
+    fn keeps(self, requested: u64) -> Result<(), KvError> {
+        match requested < self.oldest {
             true => Err(KvError::Compacted {
-                asked,
+                asked: requested,
                 compact_revision: self.oldest,
             }),
             false => Ok(()),
@@ -208,7 +211,7 @@ impl Workload for Requests {
         let at = self.position();
         let client = &mut self.clients[client as usize];
         client.called_after = self.log.len();
-        let request = Drawer::new(&self.taste, at, client.draws.bits()).request();
+        let request = Drawer::new(&self.taste, at, client.rng.bits()).request();
         if let Request::Command(command) = &request {
             *self.open.entry(command.clone()).or_default() += 1;
         }
@@ -223,7 +226,7 @@ impl Workload for Requests {
 
     fn pause(&mut self, client: u32) -> u64 {
         self.clients[client as usize]
-            .draws
+            .rng
             .exponential(self.mean_pause)
     }
 
@@ -307,15 +310,15 @@ impl Workload for Requests {
         Ok(())
     }
 
-    fn check_answer(&self, client: u32, call: &Request, answer: &Reply) -> Result<(), Violation> {
-        match self.fault(call, answer, self.clients[client as usize].called_after) {
-            Some(why) => Err(Violation::new(
+    fn check_answer(&self, client: u32, call: &Request, reply: &Reply) -> Result<(), Violation> {
+        match self.fault(call, reply, self.clients[client as usize].called_after) {
+            Some(reason) => Err(Violation::new(
                 "model",
-                format!("{call} -> {answer}; {why}"),
+                format!("{call} -> {reply}; {reason}"),
             )),
             None => Ok(()),
         }
     }
 
-    fn learn(&mut self, _client: u32, _call: &Request, _answer: &Reply) {}
+    fn learn(&mut self, _client: u32, _call: &Request, _reply: &Reply) {}
 }

@@ -37,7 +37,7 @@ impl fmt::Display for Request {
 
 impl fmt::Display for Reply {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (said, revision) = match self {
+        let (text, revision) = match self {
             Reply::Outcome(done) => (outcome(done), done.revision()),
             Reply::Range(at, Ok(result)) => (found(result), at.newest),
             Reply::Watch(at, Ok(page)) => (events(page), at.newest),
@@ -45,7 +45,7 @@ impl fmt::Display for Reply {
                 (format!("refused: {error}"), at.newest)
             }
         };
-        write!(f, "{said} (at rev {revision})")
+        write!(f, "{text} (at rev {revision})")
     }
 }
 
@@ -98,13 +98,13 @@ fn compare(compare: &Compare) -> String {
         Comparison::Greater => ">",
         Comparison::Less => "<",
     };
-    let (field, given) = match &compare.with {
-        CompareWith::CreateRevision(given) => ("created", given.to_string()),
-        CompareWith::ModRevision(given) => ("modified", given.to_string()),
-        CompareWith::Version(given) => ("version", given.to_string()),
-        CompareWith::Value(given) => ("value", text(given)),
+    let (field, operand) = match &compare.with {
+        CompareWith::CreateRevision(operand) => ("created", operand.to_string()),
+        CompareWith::ModRevision(operand) => ("modified", operand.to_string()),
+        CompareWith::Version(operand) => ("version", operand.to_string()),
+        CompareWith::Value(operand) => ("value", text(operand)),
     };
-    format!("{field}({}) {sign} {given}", text(&compare.key))
+    format!("{field}({}) {sign} {operand}", text(&compare.key))
 }
 
 fn pair(pair: &KeyValue) -> String {

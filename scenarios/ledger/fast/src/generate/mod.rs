@@ -9,7 +9,7 @@ use crate::{
     request::{Batch, Request},
 };
 use holdfast_ledger::{Account, Transfer};
-use holdfast_sim::draw::{Domain, Draws, draw};
+use holdfast_sim::draw::{Domain, SeededRng, draw};
 
 /// The number of accounts that exist from the start, and take part in most transfers.
 const MAIN_ACCOUNTS: u128 = 6;
@@ -53,9 +53,9 @@ pub struct Generator {
 impl Generator {
     /// Creates a generator with a random subset of features. With a `tenant` other than 0, the results of its requests do
     /// not depend on other clients.
-    pub fn new(draws: &mut Draws, tenant: u8) -> Generator {
-        let max_batch = *draws.pick(&[1, 4, 12, 12, 40]);
-        let mut rate = |rates: &[f64]| *draws.pick(rates);
+    pub fn new(rng: &mut SeededRng, tenant: u8) -> Generator {
+        let max_batch = *rng.pick(&[1, 4, 12, 12, 40]);
+        let mut rate = |rates: &[f64]| *rng.pick(rates);
         let swarm = Swarm {
             linked: rate(&[0.0, 0.1, 0.2, 0.6]),
             pending: rate(&[0.0, 0.3, 0.4, 0.7]),
@@ -89,14 +89,14 @@ impl Generator {
     }
 
     /// Generates a request that creates accounts or transfers, in `batches` batches.
-    pub fn write(&mut self, draws: &mut Draws, model: &Model, batches: u64) -> Request {
-        let creates_accounts = draws.chance(0.2);
+    pub fn write(&mut self, rng: &mut SeededRng, model: &Model, batches: u64) -> Request {
+        let creates_accounts = rng.chance(0.2);
         let batches = (0..batches).map(|_| {
-            let count = draws.range(1, self.swarm.max_batch + 1) * u64::from(draws.chance(0.98));
+            let count = rng.range(1, self.swarm.max_batch + 1) * u64::from(rng.chance(0.98));
             if creates_accounts {
-                Batch::CreateAccounts(self.accounts(draws, model, count.min(6)))
+                Batch::CreateAccounts(self.accounts(rng, model, count.min(6)))
             } else {
-                Batch::CreateTransfers(self.transfers(draws, model, count))
+                Batch::CreateTransfers(self.transfers(rng, model, count))
             }
         });
         Request(batches.collect())
@@ -111,21 +111,21 @@ impl Generator {
         u128::from(self.tenant) << 120 | number
     }
 
-    fn new_id(&mut self, draws: &mut Draws) -> u128 {
+    fn new_id(&mut self, rng: &mut SeededRng) -> u128 {
         self.used_ids += 1;
         let number = (u128::from(self.step) + 1) * 10_000 + u128::from(self.used_ids);
-        if draws.chance(self.swarm.unordered) {
-            self.id(u128::from(draws.bits() >> draws.range(0, 64)) << 48 | number)
+        if rng.chance(self.swarm.unordered) {
+            self.id(u128::from(rng.bits() >> rng.range(0, 64)) << 48 | number)
         } else {
             self.id(number)
         }
     }
 
     /// Returns user data of at most `bits` bits. There are few distinct values, so that queries match several records.
-    fn user_data(&self, draws: &mut Draws, bits: u32) -> u128 {
-        let small = u128::from(draws.range(0, 3));
-        if draws.chance(self.swarm.wide) {
-            let width = bits.min(*draws.pick(&[32, 64, 128]));
+    fn user_data(&self, rng: &mut SeededRng, bits: u32) -> u128 {
+        let small = u128::from(rng.range(0, 3));
+        if rng.chance(self.swarm.wide) {
+            let width = bits.min(*rng.pick(&[32, 64, 128]));
             ((u128::MAX >> (128 - width)) - 1).wrapping_add(small) & (u128::MAX >> (128 - bits))
         } else {
             small
@@ -133,17 +133,17 @@ impl Generator {
     }
 
     /// Returns the timestamp of an imported event. Most are valid, which means just after `newest`.
-    fn import_time(&self, draws: &mut Draws, model: &Model, newest: u64, count: u64) -> u64 {
+    fn import_time(&self, rng: &mut SeededRng, model: &Model, newest: u64, count: u64) -> u64 {
         let batch_time = model.request_time(self.clock, count as usize);
-        match draws.range(0, 20) {
-            0 => *draws.pick(&[0, 1, MAX_TIMESTAMP, MAX_TIMESTAMP + 1]),
-            1 => batch_time - draws.range(0, 2),
+        match rng.range(0, 20) {
+            0 => *rng.pick(&[0, 1, MAX_TIMESTAMP, MAX_TIMESTAMP + 1]),
+            1 => batch_time - rng.range(0, 2),
             2 => newest,
-            3 | 4 => near(draws, model.newest_account().into()) as u64,
+            3 | 4 => near(rng, model.newest_account().into()) as u64,
             5 => model.newest_transfer(),
             6 | 7 => model.events().last().map_or(1, |event| event.timestamp),
             8..12 => newest + 1,
-            _ => newest.max(model.newest_account()) + draws.range(1, 3),
+            _ => newest.max(model.newest_account()) + rng.range(1, 3),
         }
     }
 }
@@ -176,31 +176,31 @@ pub(crate) fn plain_transfer(
 }
 
 /// Returns a stream of its own for one event, so that the event's choices do not shift those of the next.
-fn fork(draws: &mut Draws) -> Draws {
-    Draws::new(draws.bits(), Domain::Workload, 0)
+fn fork(rng: &mut SeededRng) -> SeededRng {
+    SeededRng::new(rng.bits(), Domain::Workload, 0)
 }
 
 /// Picks a random item. Removing other items does not change the choice, so failures survive shrinking.
 pub fn pick_stable<T>(
-    draws: &mut Draws,
+    rng: &mut SeededRng,
     items: impl IntoIterator<Item = T>,
     id: impl Fn(&T) -> u128,
 ) -> Option<T> {
-    let salt = draws.bits();
+    let salt = rng.bits();
     let rank = |item: &T| draw(salt, Domain::Workload, 0, id(item) as u64);
     items.into_iter().min_by_key(rank)
 }
 
 /// Returns `value` or one of its neighbours.
-fn near(draws: &mut Draws, value: u128) -> u128 {
-    value.saturating_add_signed(*draws.pick(&[-1, 0, 0, 1]))
+fn near(rng: &mut SeededRng, value: u128) -> u128 {
+    value.saturating_add_signed(*rng.pick(&[-1, 0, 0, 1]))
 }
 
-fn flag(draws: &mut Draws, chance: f64, flag: u16) -> u16 {
-    if draws.chance(chance) { flag } else { 0 }
+fn flag(rng: &mut SeededRng, chance: f64, flag: u16) -> u16 {
+    if rng.chance(chance) { flag } else { 0 }
 }
 
 /// Returns the number of fields to alter. Several at once test the precedence of errors.
-fn alterations(draws: &mut Draws) -> u64 {
-    *draws.pick(&[1, 1, 1, 2, 2, 4])
+fn alterations(rng: &mut SeededRng) -> u64 {
+    *rng.pick(&[1, 1, 1, 2, 2, 4])
 }

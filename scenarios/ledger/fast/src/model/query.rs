@@ -23,7 +23,9 @@ impl Window {
             return Vec::new();
         }
         let is_inside = |time| time >= self.min && (self.max == 0 || time <= self.max);
-        let mut found: Vec<T> = records.filter(|one| is_inside(timestamp(one))).collect();
+        let mut found: Vec<T> = records
+            .filter(|record| is_inside(timestamp(record)))
+            .collect();
         found.sort_by_key(timestamp);
         if self.is_reversed {
             found.reverse();

@@ -267,14 +267,14 @@ impl Model {
 #[rustfmt::skip]
 fn check_overflows(new: &Transfer, debit: &Account, credit: &Account, now: u64) -> Result<(), S> {
     let is_pending = new.flags & Transfer::PENDING != 0;
-    let room = u128::MAX - new.amount;
+    let headroom = u128::MAX - new.amount;
     reject(&[
-        (is_pending && debit.debits_pending > room, S::OverflowsDebitsPending),
-        (is_pending && credit.credits_pending > room, S::OverflowsCreditsPending),
-        (debit.debits_posted > room, S::OverflowsDebitsPosted),
-        (credit.credits_posted > room, S::OverflowsCreditsPosted),
-        (debits(debit) > room, S::OverflowsDebits),
-        (credits(credit) > room, S::OverflowsCredits),
+        (is_pending && debit.debits_pending > headroom, S::OverflowsDebitsPending),
+        (is_pending && credit.credits_pending > headroom, S::OverflowsCreditsPending),
+        (debit.debits_posted > headroom, S::OverflowsDebitsPosted),
+        (credit.credits_posted > headroom, S::OverflowsCreditsPosted),
+        (debits(debit) > headroom, S::OverflowsDebits),
+        (credits(credit) > headroom, S::OverflowsCredits),
         (u64::from(new.timeout) * SECOND > MAX_TIMESTAMP - now, S::OverflowsTimeout),
     ])
 }

@@ -1,9 +1,9 @@
 //! Cases for extracting links from documents.
 
-use super::{Case, Scene, fault, fine, open};
+use super::{Case, Scene, fault, healthy, open};
 use crate::web::{
-    Place, Verdict,
-    answer::{Behaviour, Body, Reply},
+    LinkLocation, Verdict,
+    response::{Behaviour, Body, Reply},
     text,
 };
 use bytes::Bytes;
@@ -24,7 +24,7 @@ pub(super) const CASES: [Case; 36] = [
             &format!("{head}<a href=\"missing.html\">relative to the base</a>"),
         );
         let missing = format!("{below}missing.html");
-        s.expect(&page, Place::Base, &missing, &[Dead]);
+        s.expect(&page, LinkLocation::Base, &missing, &[Dead]);
     }),
     fault("link-canonical", |s| {
         in_own_page(s, "<link rel=\"canonical\" href=\"{}\">")
@@ -39,20 +39,20 @@ pub(super) const CASES: [Case; 36] = [
              <frameset cols=\"50%,50%\"><frame src=\"{missing}\"><frame src=\"/p/0.html\"></frameset></html>"
         );
         s.own_page(&page, Reply::html(200, html));
-        s.expect(&page, Place::OwnPage, &missing, &[Dead]);
+        s.expect(&page, LinkLocation::OwnPage, &missing, &[Dead]);
     }),
     fault("header-link", |s| {
         let (page, missing) = (s.path(".html"), s.path("/missing.css"));
         let value = format!("<{missing}>; rel=\"stylesheet\", </p/0.html>; rel=next");
         let reply = Reply::html(200, text::small("<p>See the head.</p>"));
         s.own_page(&page, reply.with("link", &value));
-        s.expect(&page, Place::Header, &missing, &[Dead]);
+        s.expect(&page, LinkLocation::Header, &missing, &[Dead]);
     }),
     fault("header-refresh", |s| {
         let (page, missing) = (s.path(".html"), s.path("/missing.html"));
         let reply = Reply::html(200, text::small("<p>Wait.</p>"));
         s.own_page(&page, reply.with("refresh", &format!("300; url={missing}")));
-        s.expect(&page, Place::Header, &missing, &[Dead]);
+        s.expect(&page, LinkLocation::Header, &missing, &[Dead]);
     }),
     fault("sheet-url", |s| {
         in_sheet(s, ".a { background: #fff url( \"{}\" ) /* ; */ no-repeat }");
@@ -69,7 +69,7 @@ pub(super) const CASES: [Case; 36] = [
             &sheet,
             &format!(".b {{ background: url('{escaped}') }}\n"),
         );
-        s.expect(&sheet, Place::Sheet, &missing, &[Dead]);
+        s.expect(&sheet, LinkLocation::Sheet, &missing, &[Dead]);
     }),
     fault("sitemap", |s| {
         let missing = s.path("/missing.html");
@@ -80,9 +80,9 @@ pub(super) const CASES: [Case; 36] = [
     fault("page-deflate-raw", |s| coded(s, "deflate", deflate)),
     fault("page-chunked", |s| {
         let (page, html, missing) = page_with_missing(s);
-        let reply = Reply::html(200, "").carrying(Body::Chunked(html.into()));
+        let reply = Reply::html(200, "").with_body(Body::Chunked(html.into()));
         s.own_page(&page, reply);
-        s.expect(&page, Place::OwnPage, &missing, &[Dead]);
+        s.expect(&page, LinkLocation::OwnPage, &missing, &[Dead]);
     }),
     fault("page-xhtml", |s| {
         let (page, missing) = (s.path(".xhtml"), s.path("/missing"));
@@ -92,14 +92,14 @@ pub(super) const CASES: [Case; 36] = [
              <body><p><a href=\"{missing}\">strict</a></p></body></html>\n"
         );
         s.own_page(&page, Reply::of(200, "application/xhtml+xml", xhtml));
-        s.expect(&page, Place::OwnPage, &missing, &[Dead]);
+        s.expect(&page, LinkLocation::OwnPage, &missing, &[Dead]);
     }),
     fault("page-utf-16", |s| {
         let (page, html, missing) = page_with_missing(s);
         let mut bytes = vec![0xFF, 0xFE];
         bytes.extend(html.encode_utf16().flat_map(u16::to_le_bytes));
         s.own_page(&page, Reply::of(200, "text/html", bytes));
-        s.expect(&page, Place::OwnPage, &missing, &[Dead]);
+        s.expect(&page, LinkLocation::OwnPage, &missing, &[Dead]);
     }),
     fault("page-windows-1252", |s| {
         // The é in the path is one byte in the page, and two percent-encoded bytes in the request.
@@ -110,7 +110,7 @@ pub(super) const CASES: [Case; 36] = [
         bytes.extend(b"\">x</a>");
         s.own_page(&page, Reply::of(200, "text/html", bytes));
         let missing = format!("{before}\u{e9}{after}");
-        s.expect(&page, Place::OwnPage, &missing, &[Dead]);
+        s.expect(&page, LinkLocation::OwnPage, &missing, &[Dead]);
     }),
     fault("page-malformed", |s| {
         let body = "</div><table><tr><a href=/p/0.html>x<td <p></table><![CDATA[ x ]]><a\u{0}b><a =x href='{}' \
@@ -123,46 +123,46 @@ pub(super) const CASES: [Case; 36] = [
         s.serve(&path, Reply::redirect(302, &page));
         s.a(&path, &[Alive]);
         s.own_html(&page, "<a href=\"missing.html\">beside it</a>");
-        s.expect(&page, Place::OwnPage, "missing.html", &[Dead]);
+        s.expect(&page, LinkLocation::OwnPage, "missing.html", &[Dead]);
     }),
     fault("page-late-link", |s| {
         let filler = "<p>Much to read before the link comes.</p>\n".repeat(20_000);
         in_own_page(s, &format!("{filler}<a href=\"{{}}\">at last</a>"));
     }),
-    fine("markup-in-plain-text", |s| {
+    healthy("markup-in-plain-text", |s| {
         let (page, decoy) = (s.path(".txt"), s.path("/decoy"));
         let html = text::small(&format!("<a href=\"{decoy}\">only text</a>"));
         s.serve(&page, Reply::of(200, "text/plain", html));
         s.a(&page, &[Alive]);
-        s.expect(&page, Place::OwnPage, &decoy, &[]);
+        s.expect(&page, LinkLocation::OwnPage, &decoy, &[]);
     }),
-    fine("links-of-a-redirect", |s| {
+    healthy("links-of-a-redirect", |s| {
         // The body of a redirect is only for clients that do not follow it.
         let (page, decoy) = (s.path(""), s.path("/decoy"));
         let html = text::small(&format!("<a href=\"{decoy}\">elsewhere</a>"));
         let wall = Reply::redirect(302, "/p/0.html");
-        s.serve(&page, wall.carrying(Body::Full(html.into())));
+        s.serve(&page, wall.with_body(Body::Full(html.into())));
         s.a(&page, &[Alive]);
-        s.expect(&page, Place::OwnPage, &decoy, &[]);
+        s.expect(&page, LinkLocation::OwnPage, &decoy, &[]);
     }),
-    fine("no-content-type", |s| {
+    healthy("no-content-type", |s| {
         let body = Body::Full(Bytes::from_static(b"plainly bytes"));
-        alive(s, Reply::empty(200).carrying(body));
+        alive(s, Reply::empty(200).with_body(body));
     }),
-    fine("image-called-html", |s| {
+    healthy("image-called-html", |s| {
         alive(s, Reply::html(200, text::PICTURE))
     }),
-    fine("html-called-image", |s| {
+    healthy("html-called-image", |s| {
         alive(
             s,
             Reply::of(200, "image/png", text::small("<p>No picture.</p>")),
         );
     }),
-    fine("unknown-charset", |s| {
+    healthy("unknown-charset", |s| {
         let html = text::small("<p>Ordinary.</p>");
         alive(s, Reply::of(200, "text/html; charset=x-klingon", html));
     }),
-    fine("bad-content-type", |s| {
+    healthy("bad-content-type", |s| {
         alive(
             s,
             Reply::of(
@@ -172,25 +172,25 @@ pub(super) const CASES: [Case; 36] = [
             ),
         );
     }),
-    fine("empty-200", |s| alive(s, Reply::html(200, ""))),
-    fine("not-utf-8", |s| {
+    healthy("empty-200", |s| alive(s, Reply::html(200, ""))),
+    healthy("not-utf-8", |s| {
         alive(s, Reply::html(200, &b"<p>\xFF\xFE\xC3\x28</p>"[..]))
     }),
-    fine("nested-deeply", |s| {
+    healthy("nested-deeply", |s| {
         let html = format!("{}x{}", "<div>".repeat(20_000), "</div>".repeat(20_000));
         alive(s, Reply::html(200, text::small(&html)));
     }),
-    fine("hreflang-and-canonical", |s| {
+    healthy("hreflang-and-canonical", |s| {
         let path = s.path(".html");
         let markup = format!(
             "<link rel=\"canonical\" href=\"{path}\"><link rel=\"alternate\" hreflang=\"x-default\" href=\"{path}\">"
         );
         s.own_html(&path, &markup);
         for _ in 0..2 {
-            s.expect(&path, Place::OwnPage, &path, &[Alive]);
+            s.expect(&path, LinkLocation::OwnPage, &path, &[Alive]);
         }
     }),
-    fine("listed-in-sitemap", |s| {
+    healthy("listed-in-sitemap", |s| {
         let path = s.path(".html");
         s.serve(
             &path,
@@ -215,7 +215,7 @@ pub(super) const CASES: [Case; 36] = [
             bytes: text::small("<p>Slow.</p>").into(),
             pause: Duration::from_secs(1),
         };
-        maybe(s, Reply::html(200, "").carrying(body));
+        maybe(s, Reply::html(200, "").with_body(body));
     })
     .slow(),
 ];
@@ -224,19 +224,19 @@ pub(super) const CASES: [Case; 36] = [
 fn in_own_page(s: &mut Scene<'_>, body: &str) {
     let (page, missing) = (s.path(".html"), s.path("/missing.html"));
     s.own_html(&page, &body.replace("{}", &missing));
-    s.expect(&page, Place::OwnPage, &missing, &[Dead]);
+    s.expect(&page, LinkLocation::OwnPage, &missing, &[Dead]);
 }
 
 /// Serves `css` as a style sheet, with `{}` replaced by a broken link.
 fn in_sheet(s: &mut Scene<'_>, css: &str) {
     let (sheet, missing) = (s.path(".css"), s.path("/missing.css"));
     serve_sheet(s, &sheet, &css.replace("{}", &missing));
-    s.expect(&sheet, Place::Sheet, &missing, &[Dead]);
+    s.expect(&sheet, LinkLocation::Sheet, &missing, &[Dead]);
 }
 
 fn serve_sheet(s: &mut Scene<'_>, path: &str, css: &str) {
     s.serve(path, Reply::of(200, "text/css", css.to_string()));
-    s.link(Place::named("link-stylesheet"), path, &[Alive]);
+    s.link(LinkLocation::named("link-stylesheet"), path, &[Alive]);
 }
 
 fn page_with_missing(s: &Scene<'_>) -> (String, String, String) {
@@ -259,7 +259,7 @@ fn coded(s: &mut Scene<'_>, coding: &'static str, encode: fn(&[u8]) -> Vec<u8>) 
             plain: Reply::html(200, html).into(),
         },
     );
-    s.expect(&page, Place::OwnPage, &missing, &[Dead]);
+    s.expect(&page, LinkLocation::OwnPage, &missing, &[Dead]);
 }
 
 fn alive(s: &mut Scene<'_>, reply: Reply) {

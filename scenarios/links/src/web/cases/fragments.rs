@@ -1,7 +1,7 @@
 //! Cases for URL fragments.
 
-use super::{Case, Role, Scene, fault, fine, open};
-use crate::web::{Verdict, answer::Reply, text};
+use super::{Case, Role, Scene, fault, healthy, open};
+use crate::web::{Verdict, response::Reply, text};
 
 use Verdict::{Alive, FragmentMissing};
 
@@ -48,26 +48,26 @@ pub(super) const CASES: [Case; 25] = [
     fault("fragment-after-redirect-missing", |s| {
         redirected(s, "#nowhere", &[FragmentMissing])
     }),
-    fine("fragment-id", |s| named(s, "#first", &[Alive])),
-    fine("fragment-unquoted-id", |s| named(s, "#unquoted", &[Alive])),
-    fine("fragment-percent-encoded", |s| {
+    healthy("fragment-id", |s| named(s, "#first", &[Alive])),
+    healthy("fragment-unquoted-id", |s| named(s, "#unquoted", &[Alive])),
+    healthy("fragment-percent-encoded", |s| {
         named(s, "#caf%C3%A9", &[Alive])
     }),
-    fine("fragment-unicode", |s| named(s, "#caf\u{e9}", &[Alive])),
-    fine("fragment-space", |s| named(s, "#with%20space", &[Alive])),
-    fine("fragment-raw-percent", |s| named(s, "#a%20b", &[Alive])),
-    fine("fragment-name", |s| named(s, "#old-anchor", &[Alive])),
-    fine("fragment-empty", |s| named(s, "#", &[Alive])),
-    fine("fragment-top", |s| named(s, "#top", &[Alive])),
-    fine("fragment-top-case", |s| named(s, "#Top", &[Alive])),
-    fine("fragment-text", |s| named(s, "#:~:text=First", &[Alive])),
-    fine("fragment-id-and-text", |s| {
+    healthy("fragment-unicode", |s| named(s, "#caf\u{e9}", &[Alive])),
+    healthy("fragment-space", |s| named(s, "#with%20space", &[Alive])),
+    healthy("fragment-raw-percent", |s| named(s, "#a%20b", &[Alive])),
+    healthy("fragment-name", |s| named(s, "#old-anchor", &[Alive])),
+    healthy("fragment-empty", |s| named(s, "#", &[Alive])),
+    healthy("fragment-top", |s| named(s, "#top", &[Alive])),
+    healthy("fragment-top-case", |s| named(s, "#Top", &[Alive])),
+    healthy("fragment-text", |s| named(s, "#:~:text=First", &[Alive])),
+    healthy("fragment-id-and-text", |s| {
         named(s, "#first:~:text=First", &[Alive])
     }),
-    fine("fragment-after-redirect", |s| {
+    healthy("fragment-after-redirect", |s| {
         redirected(s, "#first", &[Alive])
     }),
-    fine("fragment-of-pdf", |s| {
+    healthy("fragment-of-pdf", |s| {
         let path = s.path(".pdf");
         s.serve(
             &path,

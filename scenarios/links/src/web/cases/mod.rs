@@ -1,10 +1,10 @@
 //! Test cases for links that are broken or only appear so, with one small function per case.
 
-mod answers;
 mod documents;
 mod fragments;
-mod places;
+mod locations;
 mod redirects;
+mod responses;
 mod robots;
 mod urls;
 
@@ -49,7 +49,7 @@ const fn fault(name: &'static str, build: fn(&mut Scene<'_>)) -> Case {
     case(name, Nature::Fault, build)
 }
 
-const fn fine(name: &'static str, build: fn(&mut Scene<'_>)) -> Case {
+const fn healthy(name: &'static str, build: fn(&mut Scene<'_>)) -> Case {
     case(name, Nature::Fine, build)
 }
 
@@ -71,19 +71,19 @@ impl Case {
 
 /// Returns the simplest fault, used as filler.
 pub(super) fn plain() -> Case {
-    answers::CASES[0]
+    responses::CASES[0]
 }
 
 /// Returns all cases.
 pub(super) fn all() -> Vec<Case> {
     let mut all = Vec::new();
-    all.extend(answers::CASES);
+    all.extend(responses::CASES);
     all.extend(documents::CASES);
     all.extend(fragments::CASES);
     all.extend(redirects::CASES);
     all.extend(urls::CASES);
     all.extend(robots::CASES);
-    all.extend(places::cases());
+    all.extend(locations::cases());
     all
 }
 
@@ -107,10 +107,10 @@ mod tests {
             builder.set(0, &case, 0);
             let web = Web::from(builder.finish(8));
             let expected = usize::from(case.nature == Nature::Fault);
-            let truth = web.truth();
-            assert_eq!(truth.faults(), expected, "{}", case.name);
+            let ground_truth = web.truth();
+            assert_eq!(ground_truth.faults(), expected, "{}", case.name);
             let of_case = |e: &&crate::web::Expectation| e.case == case.name;
-            let open = truth
+            let open = ground_truth
                 .iter()
                 .filter(of_case)
                 .any(|e| !e.is_fine() && !e.is_fault());

@@ -1,9 +1,9 @@
 //! Cases for redirects.
 
-use super::{Case, Role, Scene, answers::ok, fault, fine, open};
+use super::{Case, Role, Scene, fault, healthy, open, responses::ok};
 use crate::web::{
     Verdict,
-    answer::{Behaviour, Reply},
+    response::{Behaviour, Reply},
     text,
 };
 
@@ -16,10 +16,10 @@ pub(super) const CASES: [Case; 33] = [
         s.a(&path, &[RedirectLoop]);
     }),
     fault("redirect-loop", |s| {
-        let (one, other) = (s.path("/one"), s.path("/other"));
-        s.serve(&one, Reply::redirect(301, &other));
-        s.serve(&other, Reply::redirect(301, &one));
-        s.a(&one, &[RedirectLoop]);
+        let (first, other) = (s.path("/one"), s.path("/other"));
+        s.serve(&first, Reply::redirect(301, &other));
+        s.serve(&other, Reply::redirect(301, &first));
+        s.a(&first, &[RedirectLoop]);
     }),
     fault("redirect-loop-over-hosts", |s| {
         let path = s.path("");
@@ -75,16 +75,16 @@ pub(super) const CASES: [Case; 33] = [
         s.serve(&path, Reply::redirect(302, "http://[half/"));
         s.a(&path, &[Dead, InvalidUrl]);
     }),
-    fine("redirect-301", |s| to(s, 301, &[Moved])),
-    fine("redirect-302", |s| to(s, 302, &[Alive])),
-    fine("redirect-303", |s| to(s, 303, &[Alive])),
-    fine("redirect-307", |s| to(s, 307, &[Alive])),
-    fine("redirect-308", |s| to(s, 308, &[Moved])),
-    fine("redirect-chain-of-4", |s| chain(s, 4, 302, &[Alive])),
-    fine("redirect-chain-of-4-permanent", |s| {
+    healthy("redirect-301", |s| to(s, 301, &[Moved])),
+    healthy("redirect-302", |s| to(s, 302, &[Alive])),
+    healthy("redirect-303", |s| to(s, 303, &[Alive])),
+    healthy("redirect-307", |s| to(s, 307, &[Alive])),
+    healthy("redirect-308", |s| to(s, 308, &[Moved])),
+    healthy("redirect-chain-of-4", |s| chain(s, 4, 302, &[Alive])),
+    healthy("redirect-chain-of-4-permanent", |s| {
         chain(s, 4, 301, &[Moved])
     }),
-    fine("redirect-relative", |s| {
+    healthy("redirect-relative", |s| {
         let (path, end) = (s.path("/a/b"), s.path("/end"));
         s.serve(&path, Reply::redirect(302, "../end?x=1#there"));
         s.serve(
@@ -93,7 +93,7 @@ pub(super) const CASES: [Case; 33] = [
         );
         s.a(&path, &[Alive]);
     }),
-    fine("redirect-without-scheme", |s| {
+    healthy("redirect-without-scheme", |s| {
         let (path, end) = (s.path(""), s.path("/end"));
         let url = s.url(&end);
         let url = url.trim_start_matches("http:");
@@ -101,20 +101,20 @@ pub(super) const CASES: [Case; 33] = [
         s.serve(&end, ok());
         s.a(&path, &[Alive]);
     }),
-    fine("redirect-to-other-host", |s| {
+    healthy("redirect-to-other-host", |s| {
         let path = s.path("");
         let url = s.serve_at(Role::Partner, &path, ok());
         s.serve(&path, Reply::redirect(302, &url));
         s.a(&path, &[Alive]);
     })
     .needing(Role::Partner),
-    fine("redirect-utf8-location", |s| {
+    healthy("redirect-utf8-location", |s| {
         let (path, end) = (s.path(""), s.path("/stra\u{df}e"));
         s.serve(&path, Reply::redirect(302, &end));
         s.serve(&end, ok());
         s.a(&path, &[Alive]);
     }),
-    fine("redirect-cookie-wall", |s| {
+    healthy("redirect-cookie-wall", |s| {
         // The same URL twice is not a loop here: the second request has a cookie.
         let path = s.path("");
         let wall = Reply::redirect(302, &path).with("set-cookie", "passed=1; Path=/c/; HttpOnly");
@@ -128,7 +128,7 @@ pub(super) const CASES: [Case; 33] = [
         );
         s.a(&path, &[Alive]);
     }),
-    fine("redirect-cookie-detour", |s| {
+    healthy("redirect-cookie-detour", |s| {
         let (path, detour) = (s.path(""), s.path("/consent"));
         s.serve(
             &path,

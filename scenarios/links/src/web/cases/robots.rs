@@ -1,10 +1,10 @@
 //! Cases for robots.txt (RFC 9309) and crawler traps.
 
-use super::{Case, Scene, fine};
+use super::{Case, Scene, healthy};
 use crate::web::{
     Verdict,
-    answer::{Behaviour, Body, Fault, Reply, Trap},
     build::Builder,
+    response::{Behaviour, Body, Fault, Reply, Trap},
     text,
 };
 use std::time::Duration;
@@ -12,19 +12,19 @@ use std::time::Duration;
 use Verdict::{Alive, Excluded};
 
 pub(super) const CASES: [Case; 4] = [
-    fine("robots-disallowed", |s| {
+    healthy("robots-disallowed", |s| {
         let path = format!("/private{}", s.path(""));
         s.serve(&path, Reply::html(200, text::small("<p>Private.</p>")));
         let verdict = verdict(s, &path);
         s.a(&path, &[verdict]);
     }),
-    fine("trap-calendar", |s| {
+    healthy("trap-calendar", |s| {
         trap(s, Trap::Calendar, "calendar", "/2024/1")
     }),
-    fine("trap-segments", |s| {
+    healthy("trap-segments", |s| {
         trap(s, Trap::Segments, "segments", "/again/")
     }),
-    fine("trap-session", |s| {
+    healthy("trap-session", |s| {
         trap(s, Trap::Session, "session", "?sid=100001")
     }),
 ];
@@ -65,7 +65,7 @@ pub(in crate::web) enum Policy {
     /// 404: everything is allowed.
     Missing,
     /// 403: everything is allowed (RFC 9309, §2.3.1.3).
-    Refused,
+    Forbidden,
     /// An HTML page, which contains no rules.
     Page,
     /// Larger than the 500 KiB that crawlers must parse, and without rules.
@@ -89,7 +89,7 @@ impl Policy {
         Policy::Delay,
         Policy::Missing,
         Policy::Missing,
-        Policy::Refused,
+        Policy::Forbidden,
         Policy::Page,
         Policy::Huge,
         Policy::Unavailable,
@@ -139,12 +139,12 @@ pub(in crate::web) fn set(builder: &mut Builder, plot: usize, policy: Policy) {
             PAUSE.as_secs()
         )),
         Policy::Missing => Reply::html(404, text::missing()).into(),
-        Policy::Refused => Reply::html(403, text::missing()).into(),
+        Policy::Forbidden => Reply::html(403, text::missing()).into(),
         Policy::Page => Reply::html(200, text::small("<p>Welcome!</p>")).into(),
         Policy::Huge => {
             let filler = "# nothing to see here, for a long time\n".repeat(16_000);
             Reply::of(200, "text/plain", "")
-                .carrying(Body::Chunked(filler.into()))
+                .with_body(Body::Chunked(filler.into()))
                 .into()
         }
         Policy::Unavailable => Reply::empty(503).into(),

@@ -1,7 +1,7 @@
 //! The model's response bodies, adapted for hyper.
 
-use super::observed::Asked;
-use crate::web::answer::Body;
+use super::observed::InFlight;
+use crate::web::response::Body;
 use bytes::Bytes;
 use holdfast_host::{Host, Sleep};
 use hyper::body::{Frame, SizeHint};
@@ -18,7 +18,7 @@ const UNTIL_CUT: Duration = Duration::from_millis(20);
 /// A body being sent. The request counts as in flight until this is dropped.
 pub(super) struct Sending {
     kind: Kind,
-    _asked: Asked,
+    _in_flight: InFlight,
 }
 
 enum Kind {
@@ -38,7 +38,7 @@ enum Kind {
 }
 
 impl Sending {
-    pub(super) fn new(host: &Host, body: Body, asked: Asked) -> Self {
+    pub(super) fn new(host: &Host, body: Body, in_flight: InFlight) -> Self {
         let kind = match body {
             Body::Full(bytes) => Kind::Full((!bytes.is_empty()).then_some(bytes)),
             Body::Chunked(bytes) => Kind::Chunked(Some(bytes)),
@@ -56,7 +56,7 @@ impl Sending {
         };
         Sending {
             kind,
-            _asked: asked,
+            _in_flight: in_flight,
         }
     }
 }

@@ -15,7 +15,7 @@ pub use tls::{Authorities, TlsError};
 
 use super::{
     Web,
-    answer::{Answer, Body, Fault, Reply, Request as Question},
+    response::{Body, Fault, Reaction, Reply, Request as Question},
 };
 use body::Sending;
 use bytes::Bytes;
@@ -27,7 +27,7 @@ use hyper::{
     server::conn::{http1, http2},
     service::service_fn,
 };
-use observed::Asked;
+use observed::InFlight;
 use rustls::ServerConfig;
 use std::{
     future::poll_fn,
@@ -158,9 +158,9 @@ async fn accept(mut listener: Listener, site: Site) {
 }
 
 /// The fault with which a request terminates its connection, if any.
-type End = Arc<Mutex<Option<(Fault, Asked)>>>;
+type End = Arc<Mutex<Option<(Fault, InFlight)>>>;
 
-fn lock(end: &End) -> MutexGuard<'_, Option<(Fault, Asked)>> {
+fn lock(end: &End) -> MutexGuard<'_, Option<(Fault, InFlight)>> {
     end.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -187,17 +187,19 @@ impl Site {
         let service = service_fn(move |request| {
             let (site, ending) = (site.clone(), ending.clone());
             // Boxed, so that the stream can be taken back from hyper afterwards.
-            let answering: BoxFuture<'static, io::Result<Response<Sending>>> =
+            let responding: BoxFuture<'static, io::Result<Response<Sending>>> =
                 Box::pin(async move {
-                    match site.answer(client, &request) {
-                        (Answer::Reply(reply), asked) => Ok(site.response(reply, asked).await),
-                        (Answer::Fault(fault), asked) => {
-                            *lock(&ending) = Some((fault, asked));
+                    match site.respond(client, &request) {
+                        (Reaction::Reply(reply), in_flight) => {
+                            Ok(site.response(reply, in_flight).await)
+                        }
+                        (Reaction::Fault(fault), in_flight) => {
+                            *lock(&ending) = Some((fault, in_flight));
                             std::future::pending().await
                         }
                     }
                 });
-            answering
+            responding
         });
         let mut connection = http1::Builder::new()
             .timer(self.timer.clone())
@@ -218,7 +220,7 @@ impl Site {
         .await
         .map_err(io::Error::other)?;
         let mut stream = connection.into_parts().io.into_inner();
-        let Some((fault, _asked)) = fault else {
+        let Some((fault, _in_flight)) = fault else {
             return stream.shutdown().await;
         };
         match fault {
@@ -253,9 +255,11 @@ impl Site {
         let service = service_fn(move |request| {
             let site = site.clone();
             async move {
-                match site.answer(client, &request) {
-                    (Answer::Reply(reply), asked) => Ok(site.response(reply, asked).await),
-                    (Answer::Fault(fault), _asked) => {
+                match site.respond(client, &request) {
+                    (Reaction::Reply(reply), in_flight) => {
+                        Ok(site.response(reply, in_flight).await)
+                    }
+                    (Reaction::Fault(fault), _in_flight) => {
                         if fault == Fault::Hang {
                             site.host.sleep(HANG).await;
                         }
@@ -280,7 +284,7 @@ impl Site {
     }
 
     /// Returns the web's response, and a guard that marks the request as in flight.
-    fn answer(&self, client: IpAddr, request: &Request<Incoming>) -> (Answer, Asked) {
+    fn respond(&self, client: IpAddr, request: &Request<Incoming>) -> (Reaction, InFlight) {
         let named = match request.version() {
             Version::HTTP_2 => request.uri().authority().map(|a| a.as_str()),
             _ => None,
@@ -294,7 +298,7 @@ impl Site {
         };
         let target = request.uri().path_and_query();
         let target = target.map_or("/", |target| target.as_str());
-        let (attempt, asked) = self.observed.ask(Record {
+        let (attempt, in_flight) = self.observed.begin_request(Record {
             at: self.host.now(),
             client,
             origin: origin.unwrap_or(0),
@@ -302,7 +306,7 @@ impl Site {
             target: target.to_string(),
         });
         let Some(origin) = origin else {
-            return (Reply::empty(421).into(), asked);
+            return (Reply::empty(421).into(), in_flight);
         };
         let question = Question {
             method: request.method(),
@@ -310,10 +314,10 @@ impl Site {
             headers: request.headers(),
             attempt,
         };
-        (self.web.answer(origin, &question), asked)
+        (self.web.respond(origin, &question), in_flight)
     }
 
-    async fn response(&self, reply: Reply, asked: Asked) -> Response<Sending> {
+    async fn response(&self, reply: Reply, in_flight: InFlight) -> Response<Sending> {
         if !reply.delay.is_zero() {
             self.host.sleep(reply.delay).await;
         }
@@ -326,7 +330,7 @@ impl Site {
             reply.status,
             StatusCode::NO_CONTENT | StatusCode::NOT_MODIFIED
         );
-        let mut response = Response::new(Sending::new(&self.host, reply.body, asked));
+        let mut response = Response::new(Sending::new(&self.host, reply.body, in_flight));
         *response.status_mut() = reply.status;
         *response.headers_mut() = reply.headers;
         // Without this header, linkchecker limits itself to ten requests per second.

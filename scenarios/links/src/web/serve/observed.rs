@@ -62,23 +62,23 @@ struct Seen {
     targets: usize,
     /// In-flight requests, by origin and client.
     running: BTreeMap<usize, BTreeSet<(IpAddr, u64)>>,
-    most_running: BTreeMap<usize, u64>,
+    max_running: BTreeMap<usize, u64>,
     crowds: Vec<Crowd>,
     next: u64,
 }
 
 /// A guard that marks a request as in flight until it is dropped.
-pub(super) struct Asked {
+pub(super) struct InFlight {
     observed: Observed,
     origin: usize,
-    who: (IpAddr, u64),
+    key: (IpAddr, u64),
 }
 
-impl Drop for Asked {
+impl Drop for InFlight {
     fn drop(&mut self) {
         let mut seen = self.observed.seen();
         if let Some(running) = seen.running.get_mut(&self.origin) {
-            running.remove(&self.who);
+            running.remove(&self.key);
         }
     }
 }
@@ -156,7 +156,7 @@ impl Observed {
 
     /// Records a request. Returns the client's attempt count for the target, and a guard that marks the request as in
     /// flight.
-    pub(super) fn ask(&self, record: Record) -> (u32, Asked) {
+    pub(super) fn begin_request(&self, record: Record) -> (u32, InFlight) {
         let origin = record.origin;
         let mut seen = self.seen();
         let seen = &mut *seen;
@@ -178,13 +178,13 @@ impl Observed {
                 1
             }
         };
-        let who = (record.client, seen.next);
+        let key = (record.client, seen.next);
         seen.next += 1;
         let running = seen.running.entry(origin).or_default();
-        running.insert(who);
-        let most = seen.most_running.entry(origin).or_default();
-        *most = (*most).max(running.len() as u64);
-        let own = running.iter().filter(|(client, _)| *client == who.0);
+        running.insert(key);
+        let peak = seen.max_running.entry(origin).or_default();
+        *peak = (*peak).max(running.len() as u64);
+        let own = running.iter().filter(|(client, _)| *client == key.0);
         let under_way = own.count() as u64;
         if under_way > 1 && seen.crowds.len() < MAX_RECORDS {
             seen.crowds.push(Crowd {
@@ -199,12 +199,12 @@ impl Observed {
             false => seen.uncounted += 1,
         }
         let observed = self.clone();
-        let asked = Asked {
+        let in_flight = InFlight {
             observed,
             origin,
-            who,
+            key,
         };
-        (attempt, asked)
+        (attempt, in_flight)
     }
 
     /// Clears all records and attempt counters, so that the next client sees the web in its initial state.
@@ -213,7 +213,7 @@ impl Observed {
         let running = std::mem::take(&mut seen.running);
         let counts = running.iter().map(|(o, all)| (*o, all.len() as u64));
         *seen = Seen {
-            most_running: counts.collect(),
+            max_running: counts.collect(),
             running,
             next: seen.next,
             ..Seen::default()
@@ -227,7 +227,7 @@ impl Observed {
 
     /// Returns the peak number of concurrent requests at an origin.
     pub fn concurrency(&self, origin: usize) -> u64 {
-        self.seen().most_running.get(&origin).copied().unwrap_or(0)
+        self.seen().max_running.get(&origin).copied().unwrap_or(0)
     }
 
     /// Returns each occurrence of one client having concurrent requests at one origin.
@@ -275,8 +275,8 @@ impl Observed {
         let mut urls: BTreeSet<(usize, &str)> = BTreeSet::new();
         let (uncounted, concurrency) = {
             let seen = self.seen();
-            let most = seen.most_running.values().copied().max();
-            (seen.uncounted, most.unwrap_or(0))
+            let peak = seen.max_running.values().copied().max();
+            (seen.uncounted, peak.unwrap_or(0))
         };
         let mut summary = Summary {
             requests: records.len() as u64 + uncounted,
@@ -317,13 +317,13 @@ mod tests {
     }
 
     #[test]
-    fn what_is_forbidden_or_asked_twice_is_counted() {
+    fn what_is_forbidden_or_requested_twice_is_counted() {
         let web = Web::static_site(1, &StaticShape::for_tests());
         let observed = Observed::new(&web);
         let attempts: Vec<u32> = ["/robots.txt", "/p/1.html", "/p/1.html", "/private/x"]
             .into_iter()
             .zip(0..)
-            .map(|(target, at)| observed.ask(record(0, target, at)).0)
+            .map(|(target, at)| observed.begin_request(record(0, target, at)).0)
             .collect();
         assert_eq!(attempts, [1, 1, 2, 1]);
         let summary = observed.summary();
@@ -343,7 +343,7 @@ mod tests {
             .find(|(_, o)| !o.conduct().min_gap.is_zero())
             .expect("one of a hundred asks for a pause");
         for at in [0, 1_000, 1_500] {
-            drop(observed.ask(record(slow, "/p/0.html", at)));
+            drop(observed.begin_request(record(slow, "/p/0.html", at)));
         }
         let (trapping, trap) = origins()
             .filter(|(_, o)| !o.conduct().forbids("/trap/"))
@@ -351,7 +351,7 @@ mod tests {
             .expect("one of a hundred has a trap");
         for at in 0..=trap.1 as u64 {
             let target = format!("{}/{at}", trap.0);
-            drop(observed.ask(record(trapping, &target, 10_000 * at)));
+            drop(observed.begin_request(record(trapping, &target, 10_000 * at)));
         }
         let violations = observed.violations();
         let [

@@ -55,7 +55,7 @@ fn addenda(kind: u32, sequence: u32) -> String {
     format!("7{kind:02}{:76}{TRACE}{sequence}", "")
 }
 
-fn answer(kind: u32, code: &str) -> String {
+fn response_addenda(kind: u32, code: &str) -> String {
     format!("7{kind}{code}{TRACE}1      {BANK}{:44}{TRACE}1", "")
 }
 
@@ -66,7 +66,7 @@ fn batches() -> Vec<Batch> {
         Vec::from_iter([entry(22, name, 1, 1)].into_iter().chain(records))
     };
     let returned = |codes: &[&str]| {
-        let records = codes.iter().map(|code| answer(99, code));
+        let records = codes.iter().map(|code| response_addenda(99, code));
         Vec::from_iter([entry(21, "ADA", 1, 1)].into_iter().chain(records))
     };
     vec![
@@ -102,7 +102,11 @@ fn batches() -> Vec<Batch> {
         invalid("PPD", returned(&["R03", "R72"]), 2),
         invalid("PPD", returned(&["R68", "R68"]), 2),
         invalid("PPD", returned(&["R3 "]), 1),
-        invalid("COR", vec![entry(21, "ADA", 1, 1), answer(98, "R01")], 1),
+        invalid(
+            "COR",
+            vec![entry(21, "ADA", 1, 1), response_addenda(98, "R01")],
+            1,
+        ),
     ]
 }
 

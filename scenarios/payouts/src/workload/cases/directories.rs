@@ -109,11 +109,12 @@ impl Workload {
         let subject = format!("whether {path} survives a power failure");
         expect_equal("delivered", subject, true, is_intact)?;
 
-        let is_alone = |it: &Workload| it.local_files(node, OUTBOX) == [path.as_str()];
+        let is_only_file =
+            |workload: &Workload| workload.local_files(node, OUTBOX) == [path.as_str()];
         self.await_that(
             "delivered",
             &format!("the outbox has only {path}"),
-            is_alone,
+            is_only_file,
         )
         .await?;
         let is_misdirected = self.server.lock().dav.has_file(text(&shown["name"]));
@@ -136,7 +137,7 @@ impl Workload {
             .await?;
 
         let read = format!("{INBOX}/read/");
-        let is_moved = |it: &Workload| matches!(&it.local_files(node, INBOX)[..], [only] if only.starts_with(&read));
+        let is_moved = |workload: &Workload| matches!(&workload.local_files(node, INBOX)[..], [only] if only.starts_with(&read));
         self.await_that(
             "answers-read",
             &format!("the report moves to {read}"),

@@ -38,7 +38,7 @@ impl Workload {
         self.server.lock().dav.is_collecting = false;
 
         self.check_uncollected_file().await?;
-        self.check_held_file().await?;
+        self.check_file_on_hold().await?;
         self.check_failed_rename().await?;
         self.check_withdrawal_during_rename().await?;
         self.check_lost_copy().await?;
@@ -78,7 +78,7 @@ impl Workload {
 
     /// Waits until the server has no file whose path contains `part`.
     async fn await_removal(&self, part: &str) -> Checked {
-        let is_gone = |it: &Workload| !it.server.lock().dav.has_file(part);
+        let is_gone = |workload: &Workload| !workload.server.lock().dav.has_file(part);
         self.await_that("delivered", &format!("{part} is removed"), is_gone)
             .await
     }
@@ -92,12 +92,14 @@ impl Workload {
     /// Only the leader uploads a file. It cleans up, and takes back only a withdrawn file.
     async fn check_uncollected_file(&mut self) -> Checked {
         let (term, began) = (self.term().await?, self.world.now());
-        let kept = self.send_file("KEPT", "handed-over").await?;
-        self.await_removal(&kept.id).await?;
+        let uncollected = self.send_file("KEPT", "handed-over").await?;
+        self.await_removal(&uncollected.id).await?;
         if self.term().await? == term && self.world.now() - began < HEAD_START {
-            let upload = format!("PUT {STAGING}{}", kept.id);
+            let upload = format!("PUT {STAGING}{}", uncollected.id);
             let requests = &self.server.lock().requests;
-            let uploads = requests.iter().filter(|it| it.starts_with(&upload));
+            let uploads = requests
+                .iter()
+                .filter(|request| request.starts_with(&upload));
             expect_equal(
                 "delivered",
                 "uploads of a copy and its marker",
@@ -115,11 +117,11 @@ impl Workload {
         self.await_alarm_end(OUTBOX_ALARM).await?;
         self.await_finding(&format!("{} is taken out", withdrawn.name))
             .await?;
-        self.expect_in_outbox(&kept, true)
+        self.expect_in_outbox(&uncollected, true)
     }
 
     /// A held file leaves no copy behind, and causes no more requests than an idle service makes.
-    async fn check_held_file(&mut self) -> Checked {
+    async fn check_file_on_hold(&mut self) -> Checked {
         self.set_outbox_down(true);
         let file = self.send_file("HELD", "written").await?;
         self.close_reservation(&file.run.attempts["HELD"], "void")
@@ -178,7 +180,7 @@ impl Workload {
     async fn check_withdrawal_during_rename(&mut self) -> Checked {
         self.server.lock().is_rename_delayed = true;
         let file = self.send_file("OVERTAKEN", "staged").await?;
-        let is_renamed = |it: &Workload| it.server.lock().dav.has_file(&file.name);
+        let is_renamed = |workload: &Workload| workload.server.lock().dav.has_file(&file.name);
         self.await_that("delivered", "a staged copy is renamed", is_renamed)
             .await?;
         self.withdraw_file(&file).await?;

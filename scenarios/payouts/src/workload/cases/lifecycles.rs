@@ -84,7 +84,7 @@ impl Workload {
         let mut story = Story::default();
         for line in STORIES
             .lines()
-            .filter(|it| !it.is_empty() && !it.starts_with('#'))
+            .filter(|text| !text.is_empty() && !text.starts_with('#'))
         {
             self.number += 1;
             if line.starts_with("order") {

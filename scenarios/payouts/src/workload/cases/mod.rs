@@ -251,7 +251,7 @@ impl Workload {
             .api
             .expect(0, upload(&target, content), &Ok(()))
             .await?;
-        text_output::check_answer(&response.json())?;
+        text_output::check_bank_response(&response.json())?;
         Ok(response)
     }
 

@@ -110,13 +110,13 @@ impl Workload {
         self.api
             .succeed(order("WAGE", RAIL, &json!({"reference": "Wage"})))
             .await?;
-        for (column, id, held) in [("Payout id,", "WAGE-2,", 0), ("", "", 1)] {
+        for (column, id, awaiting) in [("Payout id,", "WAGE-2,", 0), ("", "", 1)] {
             let rows = format!("{column}Amount,Name,IBAN,Reference\n{id}4.00,{PAYEE},Wage\n");
             let reply = self.api.succeed(upload(&target, &rows)).await?;
             expect_fields(
                 "response",
                 &rows,
-                &json!({"awaiting_approval": held}),
+                &json!({"awaiting_approval": awaiting}),
                 &reply,
             )?;
         }

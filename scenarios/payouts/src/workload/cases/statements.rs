@@ -48,7 +48,7 @@ pub(super) fn code(family: &str) -> String {
 
 /// Builds details without amounts. `more` is added to each.
 fn naming(payouts: &[&str], more: &str) -> String {
-    let each = |payout: &&str| {
+    let details = |payout: &&str| {
         element(
             "TxDtls",
             &(element("Refs/EndToEndId", &format!("{payout}-A1")) + more),
@@ -56,7 +56,7 @@ fn naming(payouts: &[&str], more: &str) -> String {
     };
     element(
         "NtryDtls",
-        &Vec::from_iter(payouts.iter().map(each)).concat(),
+        &Vec::from_iter(payouts.iter().map(details)).concat(),
     )
 }
 

@@ -39,7 +39,7 @@ struct Explorer {
     /// The scenario's name on the command line.
     scenario: String,
     first: Plan,
-    folder: PathBuf,
+    directory: PathBuf,
 }
 
 /// The result of a run, as the page receives it.
@@ -49,12 +49,12 @@ struct Played {
     timeline: Timeline,
 }
 
-/// Serves the page until the process is stopped. Plans are saved in `folder`.
+/// Serves the page until the process is stopped. Plans are saved in `directory`.
 pub fn explore(
     catalog: &dyn Catalog,
     mut args: RunArgs,
     port: u16,
-    folder: &Path,
+    directory: &Path,
 ) -> Result<(), String> {
     let saved = args.replay.as_deref().map(load).transpose()?;
     let lane = args.lane.or(saved.as_ref().map(|plan| plan.lane));
@@ -76,7 +76,7 @@ pub fn explore(
             let has_peers = |seed: &u64| {
                 catalog
                     .plan(&args.scenario, lane, *seed)
-                    .is_some_and(|it| it.nodes > 1)
+                    .is_some_and(|plan| plan.nodes > 1)
             };
             of_seed((0..100).find(has_peers).unwrap_or(0))?.with(|plan| {
                 plan.faults.clear();
@@ -89,7 +89,7 @@ pub fn explore(
         runner,
         scenario: args.scenario,
         first,
-        folder: folder.to_owned(),
+        directory: directory.to_owned(),
     };
     // Fail now if this scenario cannot be played, before the user opens the page.
     explorer.play(&explorer.first)?;
@@ -105,9 +105,9 @@ pub fn explore(
 fn default_lane(catalog: &dyn Catalog, scenario: &str) -> Lane {
     let scenarios = catalog.scenarios().into_iter();
     let lanes = scenarios
-        .filter(|it| it.name == scenario)
-        .flat_map(|it| it.lanes);
-    let lanes = lanes.map(|it| it.lane).filter(|_| scenario != RAFT);
+        .filter(|info| info.name == scenario)
+        .flat_map(|info| info.lanes);
+    let lanes = lanes.map(|info| info.lane).filter(|_| scenario != RAFT);
     lanes.max().unwrap_or(Lane::Fast)
 }
 
@@ -143,12 +143,16 @@ impl Explorer {
 
     /// Saves a plan to a new file. Returns the command that replays it, as JSON.
     fn save(&self, plan: &Plan) -> Result<String, String> {
-        let wrong = |error: std::io::Error| format!("{}: {error}", self.folder.display());
-        std::fs::create_dir_all(&self.folder).map_err(wrong)?;
-        let file = |number: u32| self.folder.join(format!("{}-{number}.json", plan.scenario));
+        let describe_error =
+            |error: std::io::Error| format!("{}: {error}", self.directory.display());
+        std::fs::create_dir_all(&self.directory).map_err(describe_error)?;
+        let file = |number: u32| {
+            self.directory
+                .join(format!("{}-{number}.json", plan.scenario))
+        };
         let file = (1..).map(file).find(|file| !file.exists());
         let file = file.expect("there are enough numbers");
-        std::fs::write(&file, plan.to_json()).map_err(wrong)?;
+        std::fs::write(&file, plan.to_json()).map_err(describe_error)?;
         let again = format!(
             "cargo xtask simulate {} --replay {}",
             self.scenario,

@@ -64,7 +64,7 @@ fn run(mut arguments: impl Iterator<Item = String>) -> Result<Result<String, Str
             // In Maelstrom, `4n` means four clients per node.
             "--concurrency" => {
                 settings.clients = match value.strip_suffix('n') {
-                    Some(each) => each.parse::<u32>().unwrap_or(1) * settings.nodes,
+                    Some(per_node) => per_node.parse::<u32>().unwrap_or(1) * settings.nodes,
                     None => number()? as u32,
                 }
             }
@@ -91,5 +91,5 @@ fn run(mut arguments: impl Iterator<Item = String>) -> Result<Result<String, Str
         Ok(operations) => operations,
         Err(broken) => return Ok(Err(broken)),
     };
-    Ok(workload.judge(&operations))
+    Ok(workload.check(&operations))
 }

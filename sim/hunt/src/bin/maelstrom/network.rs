@@ -2,7 +2,7 @@
 
 use crate::{services::Service, workload::Workload};
 use holdfast_sim::{
-    draw::{Domain, Draws},
+    draw::{Domain, SeededRng},
     heap::{EventHeap, Ties},
     link::{Disturbance, Links},
     plan::{NetworkProfile, PacketOrder},
@@ -69,7 +69,7 @@ pub struct Operation {
     /// The node that received the request.
     pub node: u32,
     pub request: Value,
-    pub answer: Answer,
+    pub response: Response,
     /// Whether it is one of the final reads.
     pub is_last: bool,
     /// Positions in the sequence of all invocations and responses, starting at 1.
@@ -77,10 +77,10 @@ pub struct Operation {
     pub ended: Option<usize>,
 }
 
-pub enum Answer {
+pub enum Response {
     Done(Value),
     /// A definite failure: the operation did not take effect.
-    Refused(u64),
+    Rejected(u64),
     /// The outcome is indeterminate.
     Unknown,
 }
@@ -122,7 +122,7 @@ pub struct Network {
     heap: EventHeap<Event>,
     outputs: Receiver<NodeOutput>,
     operations: Vec<Operation>,
-    draws: Draws,
+    rng: SeededRng,
     events: usize,
     is_over: bool,
     /// Number of messages between nodes.
@@ -153,7 +153,7 @@ impl Network {
                     next: 1,
                 })
                 .collect(),
-            draws: Draws::new(settings.seed, Domain::Workload, 0),
+            rng: SeededRng::new(settings.seed, Domain::Workload, 0),
             heap: EventHeap::new(Ties::Inserted),
             began: Instant::now(),
             operations: Vec::new(),
@@ -277,11 +277,11 @@ impl Network {
             Event::Deliver(to, message) => self.deliver(to, message)?,
             Event::Request(client) if now < self.settings.lasts.as_nanos() as u64 => {
                 if self.clients[client as usize].waits.is_none() {
-                    let node = self.draws.range(0, self.settings.nodes.into()) as u32;
+                    let node = self.rng.range(0, self.settings.nodes.into()) as u32;
                     let body = self
                         .workload
-                        .ask(&mut self.draws, self.operations.len() as u64);
-                    self.ask(client, node, body, false)?;
+                        .next_request(&mut self.rng, self.operations.len() as u64);
+                    self.send_request(client, node, body, false)?;
                 }
             }
             Event::Request(_) => {}
@@ -296,7 +296,7 @@ impl Network {
                 let is_late = now >= self.settings.lasts.as_nanos() as u64;
                 if begins && !is_late {
                     let mut nodes: Vec<u32> = (0..self.settings.nodes).collect();
-                    self.draws.shuffle(&mut nodes);
+                    self.rng.shuffle(&mut nodes);
                     nodes.truncate(nodes.len() / 2);
                     self.links
                         .disturb(0, Disturbance::Partition { side: nodes });
@@ -314,7 +314,7 @@ impl Network {
                 if let Some(body) = self.workload.last() {
                     for node in 0..self.settings.nodes {
                         // Any request that this client still has pending is abandoned.
-                        self.ask(node, node, body.clone(), true)?;
+                        self.send_request(node, node, body.clone(), true)?;
                     }
                 }
             }
@@ -324,11 +324,17 @@ impl Network {
 
     fn schedule_request(&mut self, client: u32) {
         let mean = f64::from(self.settings.clients) / self.settings.rate.max(0.01) * 1e9;
-        let delay = self.draws.exponential(mean as u64);
+        let delay = self.rng.exponential(mean as u64);
         self.heap.push(self.now() + delay, Event::Request(client));
     }
 
-    fn ask(&mut self, client: u32, node: u32, request: Value, is_last: bool) -> Result<(), String> {
+    fn send_request(
+        &mut self,
+        client: u32,
+        node: u32,
+        request: Value,
+        is_last: bool,
+    ) -> Result<(), String> {
         let state = &mut self.clients[client as usize];
         let number = state.next;
         state.next += 1;
@@ -340,7 +346,7 @@ impl Network {
             client,
             node,
             request,
-            answer: Answer::Unknown,
+            response: Response::Unknown,
             is_last,
             called: self.events,
             ended: None,
@@ -400,14 +406,14 @@ impl Network {
         }
         if to >= nodes + clients {
             let service = &mut self.services[(to - nodes - clients) as usize];
-            let mut body = service.answer(&message.body);
+            let mut body = service.handle(&message.body);
             body["in_reply_to"] = message.body["msg_id"].clone();
-            let answer = Message {
+            let reply = Message {
                 src: message.dest,
                 dest: message.src,
                 body,
             };
-            return self.send(to, answer);
+            return self.send(to, reply);
         }
         let client = to - nodes;
         let waits = self.clients[client as usize].waits;
@@ -425,10 +431,10 @@ impl Network {
         self.clients[client as usize].waits = None;
         self.events += 1;
         let operation = &mut self.operations[index];
-        operation.answer = match (message.body["type"].as_str(), message.body["code"].as_u64()) {
+        operation.response = match (message.body["type"].as_str(), message.body["code"].as_u64()) {
             // Codes 0 (timeout) and 13 (crash) are indeterminate.
-            (Some("error"), Some(0 | 13)) => Answer::Unknown,
-            (Some("error"), Some(code)) => Answer::Refused(code),
+            (Some("error"), Some(0 | 13)) => Response::Unknown,
+            (Some("error"), Some(code)) => Response::Rejected(code),
             (Some("error"), None) => {
                 return Err(format!(
                     "error from {} is missing `code`: {}",
@@ -437,10 +443,10 @@ impl Network {
             }
             _ => {
                 check_response(&operation.request, &message)?;
-                Answer::Done(message.body)
+                Response::Done(message.body)
             }
         };
-        if !matches!(operation.answer, Answer::Unknown) {
+        if !matches!(operation.response, Response::Unknown) {
             operation.ended = Some(self.events);
         }
         self.schedule_request(client);
@@ -524,14 +530,17 @@ fn topology(names: &[String]) -> Value {
     let width = (names.len() as f64).sqrt().ceil() as usize;
     let neighbours = |at: usize| {
         let column = at % width;
-        let beside = [
+        let adjacent = [
             (column > 0).then(|| at - 1),
             (column + 1 < width).then_some(at + 1),
             at.checked_sub(width),
             Some(at + width),
         ];
-        let there = beside.into_iter().flatten().filter_map(|at| names.get(at));
-        there.cloned().collect::<Vec<_>>()
+        let neighbours = adjacent
+            .into_iter()
+            .flatten()
+            .filter_map(|at| names.get(at));
+        neighbours.cloned().collect::<Vec<_>>()
     };
     let all = names.iter().enumerate();
     let all: BTreeMap<_, _> = all

@@ -18,7 +18,7 @@ impl Service {
         ["lin-kv", "seq-kv", "lww-kv"].map(service).into()
     }
 
-    pub fn answer(&mut self, request: &Value) -> Value {
+    pub fn handle(&mut self, request: &Value) -> Value {
         let key = request["key"].to_string();
         let missing = json!({"type": "error", "code": 20, "text": "key does not exist"});
         match request["type"].as_str().unwrap_or_default() {

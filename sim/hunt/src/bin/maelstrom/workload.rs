@@ -1,8 +1,8 @@
 //! Workloads: the client requests and the checkers for their responses.
 
-use crate::network::{Answer, Operation, node_name};
+use crate::network::{Operation, Response, node_name};
 use holdfast_hunt::history::{self, Level, Outcome};
-use holdfast_sim::draw::Draws;
+use holdfast_sim::draw::SeededRng;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -67,9 +67,9 @@ impl Workload {
     }
 
     /// Generates the next request. `number` must be unique.
-    pub fn ask(self, draws: &mut Draws, number: u64) -> Value {
-        let key = draws.range(0, KEYS);
-        let reads = draws.chance(0.5);
+    pub fn next_request(self, rng: &mut SeededRng, number: u64) -> Value {
+        let key = rng.range(0, KEYS);
+        let reads = rng.chance(0.5);
         match self {
             Workload::Echo => json!({"type": "echo", "echo": format!("Please echo {number}")}),
             Workload::UniqueIds => json!({"type": "generate"}),
@@ -78,39 +78,39 @@ impl Workload {
             }
             Workload::Broadcast => json!({"type": "broadcast", "message": number}),
             Workload::GSet => json!({"type": "add", "element": number}),
-            Workload::Counter => json!({"type": "add", "delta": draws.range(1, 10)}),
+            Workload::Counter => json!({"type": "add", "delta": rng.range(1, 10)}),
             Workload::LinKv if reads => json!({"type": "read", "key": key}),
-            Workload::LinKv if draws.chance(0.5) => {
-                let (from, to) = (draws.range(0, 5), draws.range(0, 5));
+            Workload::LinKv if rng.chance(0.5) => {
+                let (from, to) = (rng.range(0, 5), rng.range(0, 5));
                 json!({"type": "cas", "key": key, "from": from, "to": to})
             }
-            Workload::LinKv => json!({"type": "write", "key": key, "value": draws.range(0, 5)}),
+            Workload::LinKv => json!({"type": "write", "key": key, "value": rng.range(0, 5)}),
             Workload::TxnListAppend | Workload::TxnRwRegister => {
                 let kind = if self == Workload::TxnListAppend {
                     "append"
                 } else {
                     "w"
                 };
-                let step = |index: u64, draws: &mut Draws| {
+                let step = |index: u64, rng: &mut SeededRng| {
                     // Rotate the keys so that lists do not grow without bound.
-                    let key = draws.range(0, KEYS) + number / 100 * KEYS;
-                    match draws.chance(0.5) {
+                    let key = rng.range(0, KEYS) + number / 100 * KEYS;
+                    match rng.chance(0.5) {
                         true => json!(["r", key, null]),
                         false => json!([kind, key, number * 10 + index]),
                     }
                 };
-                let length = draws.range(1, 5);
-                let steps: Vec<_> = (0..length).map(|index| step(index, draws)).collect();
+                let length = rng.range(1, 5);
+                let steps: Vec<_> = (0..length).map(|index| step(index, rng)).collect();
                 json!({"type": "txn", "txn": steps})
             }
         }
     }
 
     /// Checks the operations. Returns a one-line summary, or `Err` describing the violation.
-    pub fn judge(self, operations: &[Operation]) -> Result<String, String> {
+    pub fn check(self, operations: &[Operation]) -> Result<String, String> {
         let done = operations
             .iter()
-            .filter(|one| matches!(one.answer, Answer::Done(_)))
+            .filter(|operation| matches!(operation.response, Response::Done(_)))
             .count();
         if done == 0 {
             return Err(format!(
@@ -118,11 +118,16 @@ impl Workload {
                 operations.len()
             ));
         }
-        let is_read = |one: &&Operation| one.request["type"] == "read";
+        let is_read = |operation: &&Operation| operation.request["type"] == "read";
         let mut reads = operations.iter().filter(is_read).peekable();
         // Code 20 (key does not exist) counts as a successful read.
         if reads.peek().is_some()
-            && !reads.any(|one| matches!(one.answer, Answer::Done(_) | Answer::Refused(20)))
+            && !reads.any(|operation| {
+                matches!(
+                    operation.response,
+                    Response::Done(_) | Response::Rejected(20)
+                )
+            })
         {
             return Err("no read succeeded, so there is nothing to check".into());
         }
@@ -144,21 +149,25 @@ impl Workload {
 }
 
 /// Returns the successful operations of one type, each with its response.
-fn answers<'a>(
+fn responses<'a>(
     operations: &'a [Operation],
     kind: &'a str,
 ) -> impl Iterator<Item = (&'a Operation, &'a Value)> {
-    operations.iter().filter_map(move |one| match &one.answer {
-        Answer::Done(body) if one.request["type"] == kind => Some((one, body)),
-        _ => None,
-    })
+    operations
+        .iter()
+        .filter_map(move |operation| match &operation.response {
+            Response::Done(body) if operation.request["type"] == kind => Some((operation, body)),
+            _ => None,
+        })
 }
 
 fn echoes(operations: &[Operation]) -> Result<String, String> {
-    match answers(operations, "echo").find(|(one, body)| body["echo"] != one.request["echo"]) {
-        Some((one, body)) => Err(format!(
+    match responses(operations, "echo")
+        .find(|(operation, body)| body["echo"] != operation.request["echo"])
+    {
+        Some((operation, body)) => Err(format!(
             "request {} got the wrong response {body}",
-            one.request
+            operation.request
         )),
         None => Ok("every echo matches its request".into()),
     }
@@ -166,19 +175,19 @@ fn echoes(operations: &[Operation]) -> Result<String, String> {
 
 fn unique(operations: &[Operation]) -> Result<String, String> {
     let mut seen = BTreeMap::new();
-    for (one, body) in answers(operations, "generate") {
+    for (operation, body) in responses(operations, "generate") {
         let id = body["id"].to_string();
         if id == "null" {
             return Err(format!(
                 "response from {} is missing `id`: {body}",
-                node_name(one.node)
+                node_name(operation.node)
             ));
         }
-        if let Some(other) = seen.insert(id.clone(), one.node) {
+        if let Some(other) = seen.insert(id.clone(), operation.node) {
             return Err(format!(
                 "duplicate id {id}, generated by {} and by {}",
                 node_name(other),
-                node_name(one.node)
+                node_name(operation.node)
             ));
         }
     }
@@ -189,37 +198,37 @@ fn unique(operations: &[Operation]) -> Result<String, String> {
 fn set(operations: &[Operation], field: &str, read: &str) -> Result<String, String> {
     let added = operations
         .iter()
-        .filter(|one| !one.request[field].is_null());
+        .filter(|operation| !operation.request[field].is_null());
     let added: BTreeMap<String, bool> = added
-        .map(|one| {
+        .map(|operation| {
             (
-                one.request[field].to_string(),
-                matches!(one.answer, Answer::Done(_)),
+                operation.request[field].to_string(),
+                matches!(operation.response, Response::Done(_)),
             )
         })
         .collect();
     let mut lasts = 0;
-    for (one, body) in answers(operations, "read") {
+    for (operation, body) in responses(operations, "read") {
         let Some(values) = body[read].as_array() else {
             return Err(format!(
                 "response from {} is missing the list `{read}`: {body}",
-                node_name(one.node)
+                node_name(operation.node)
             ));
         };
         let values: BTreeSet<String> = values.iter().map(Value::to_string).collect();
         if let Some(strange) = values.iter().find(|value| !added.contains_key(*value)) {
             return Err(format!(
                 "{} returned {strange}, which was never added",
-                node_name(one.node)
+                node_name(operation.node)
             ));
         }
-        if one.is_last {
+        if operation.is_last {
             lasts += 1;
             let mut sure = added.iter().filter(|(_, is_done)| **is_done);
             if let Some((lost, _)) = sure.find(|(value, _)| !values.contains(*value)) {
                 return Err(format!(
                     "the final read from {} is missing {lost}, which was acknowledged",
-                    node_name(one.node)
+                    node_name(operation.node)
                 ));
             }
         }
@@ -234,20 +243,24 @@ fn set(operations: &[Operation], field: &str, read: &str) -> Result<String, Stri
 }
 
 fn counter(operations: &[Operation]) -> Result<String, String> {
-    let deltas = operations.iter().filter(|one| one.request["type"] == "add");
+    let deltas = operations
+        .iter()
+        .filter(|operation| operation.request["type"] == "add");
     let (mut low, mut high) = (0, 0);
-    for one in deltas {
-        let delta = one.request["delta"].as_i64().unwrap_or(0);
-        match one.answer {
-            Answer::Done(_) => (low, high) = (low + delta, high + delta),
-            Answer::Refused(_) => {}
-            Answer::Unknown => (low, high) = (low.min(low + delta), high.max(high + delta)),
+    for operation in deltas {
+        let delta = operation.request["delta"].as_i64().unwrap_or(0);
+        match operation.response {
+            Response::Done(_) => (low, high) = (low + delta, high + delta),
+            Response::Rejected(_) => {}
+            Response::Unknown => (low, high) = (low.min(low + delta), high.max(high + delta)),
         }
     }
-    for (one, body) in answers(operations, "read").filter(|(one, _)| one.is_last) {
+    for (operation, body) in
+        responses(operations, "read").filter(|(operation, _)| operation.is_last)
+    {
         let value = body["value"].as_i64();
         if value.is_none_or(|value| value < low || value > high) {
-            let node = node_name(one.node);
+            let node = node_name(operation.node);
             return Err(format!(
                 "the final read from {node} returned {}; expected {low} to {high}",
                 body["value"]
@@ -259,28 +272,28 @@ fn counter(operations: &[Operation]) -> Result<String, String> {
 
 fn history(workload: Workload, operations: &[Operation]) -> Result<String, String> {
     let all: Vec<_> = operations.iter().map(operation).collect();
-    let judged =
-        history::judge(&all).map_err(|malformed| format!("malformed responses: {malformed}"))?;
+    let result =
+        history::check(&all).map_err(|malformed| format!("malformed responses: {malformed}"))?;
     let level = match workload {
         Workload::LinKv => Level::Strict,
         _ => Level::Serializable,
     };
-    match judged.level {
-        Some(holds) if holds >= level => Ok(judged.to_string().trim_end().to_owned()),
-        _ => Err(judged.to_string().trim_end().to_owned()),
+    match result.level {
+        Some(holds) if holds >= level => Ok(result.to_string().trim_end().to_owned()),
+        _ => Err(result.to_string().trim_end().to_owned()),
     }
 }
 
 /// Converts the operation to a history operation.
-fn operation(one: &Operation) -> history::Operation {
-    let request = &one.request;
+fn operation(operation: &Operation) -> history::Operation {
+    let request = &operation.request;
     let kind = request["type"].as_str().unwrap_or_default();
-    let (outcome, body) = match &one.answer {
-        Answer::Done(body) => (Outcome::Done, body),
+    let (outcome, body) = match &operation.response {
+        Response::Done(body) => (Outcome::Done, body),
         // The key has not been written yet.
-        Answer::Refused(KEY_DOES_NOT_EXIST) if kind == "read" => (Outcome::Done, &Value::Null),
-        Answer::Refused(_) => (Outcome::Failed, &Value::Null),
-        Answer::Unknown => (Outcome::Unknown, &Value::Null),
+        Response::Rejected(KEY_DOES_NOT_EXIST) if kind == "read" => (Outcome::Done, &Value::Null),
+        Response::Rejected(_) => (Outcome::Failed, &Value::Null),
+        Response::Unknown => (Outcome::Unknown, &Value::Null),
     };
     let value = match kind {
         "txn" => match body["txn"].is_array() {
@@ -292,12 +305,12 @@ fn operation(one: &Operation) -> history::Operation {
         _ => json!([request["key"], request["value"]]),
     };
     history::Operation {
-        process: i64::from(one.client),
+        process: i64::from(operation.client),
         f: kind.to_owned(),
         value,
         outcome,
-        called: one.called,
-        ended: one.ended,
-        lines: (one.called, one.ended),
+        called: operation.called,
+        ended: operation.ended,
+        lines: (operation.called, operation.ended),
     }
 }

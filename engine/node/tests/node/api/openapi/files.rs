@@ -3,7 +3,7 @@
 use super::*;
 use holdfast_test_node::wait_for;
 
-pub(super) fn see_invoices(node: &TestNode, judge: &mut Judge<'_>) {
+pub(super) fn see_invoices(node: &TestNode, checker: &mut Checker<'_>) {
     let send = |method: &str, path: &str, body: &[u8]| {
         node.request(
             method,
@@ -14,48 +14,48 @@ pub(super) fn see_invoices(node: &TestNode, judge: &mut Judge<'_>) {
     };
     let party =
         br#"{"name": "Nordlicht GmbH", "country": "DE", "vat_id": "DE123456789", "tax": 19}"#;
-    judge.see("invoicesSetSeller", &send("PATCH", "/seller", party));
-    judge.see("invoicesSetCustomer", &send("PATCH", "/customers/c", party));
+    checker.see("invoicesSetSeller", &send("PATCH", "/seller", party));
+    checker.see("invoicesSetCustomer", &send("PATCH", "/customers/c", party));
     let draft = br#"{"id": "a", "customer": "c", "lines": [{"name": "Desk", "price": 100}], "finalize": true}"#;
-    judge.see("invoicesCreate", &send("POST", "", draft));
+    checker.see("invoicesCreate", &send("POST", "", draft));
     let file = node.get("/v1/invoices/a/file?format=ubl");
-    judge.see("invoicesFile", &file);
-    judge.see("invoicesFile", &node.get("/v1/invoices/b/file"));
-    judge.see("invoicesValidate", &send("POST", "/validation", &file.body));
-    judge.see("invoicesValidate", &send("POST", "/validation", b"<html/>"));
-    judge.see(
+    checker.see("invoicesFile", &file);
+    checker.see("invoicesFile", &node.get("/v1/invoices/b/file"));
+    checker.see("invoicesValidate", &send("POST", "/validation", &file.body));
+    checker.see("invoicesValidate", &send("POST", "/validation", b"<html/>"));
+    checker.see(
         "invoicesReadSheet",
         &send("POST", "/sheets", b"Name,Price\nDesk,100.00\n"),
     );
     let statement = b"Date,Amount,Description\n2027-01-04,5.00,thanks\n";
-    judge.see(
+    checker.see(
         "invoicesImportStatement",
         &send("POST", "/statements", statement),
     );
     for file in [&statement[..], b"<html/>"] {
         let response = node.request("POST", "/v1/bank/statements", &[], file);
-        judge.see("bankImport", &response);
+        checker.see("bankImport", &response);
     }
-    judge.see("invoicesSetLogo", &send("PUT", "/logo", b""));
-    judge.see("invoicesSetLogo", &send("PUT", "/logo", b"<svg/>"));
+    checker.see("invoicesSetLogo", &send("PUT", "/logo", b""));
+    checker.see("invoicesSetLogo", &send("PUT", "/logo", b"<svg/>"));
 }
 
-pub(super) fn see_payouts(node: &TestNode, judge: &mut Judge<'_>) {
+pub(super) fn see_payouts(node: &TestNode, checker: &mut Checker<'_>) {
     let send = |method: &str, path: &str, body: &[u8]| {
         let headers = ["Content-Type: application/json"];
         node.request(method, &format!("/v1/payouts{path}"), &headers, body)
     };
     let account = br#"{"name": "Meadow", "iban": "DE89370400440532013000"}"#;
-    judge.see("payoutsSetAccount", &send("PATCH", "/accounts/a", account));
-    judge.see(
+    checker.see("payoutsSetAccount", &send("PATCH", "/accounts/a", account));
+    checker.see(
         "payoutsSetRail",
         &send("PATCH", "/rails/sepa-instant", b"{}"),
     );
     let list = b"Name,IBAN,Amount\nDorn,DE02120300000000202051,5.00\n";
-    judge.see("payoutsImport", &send("POST", "/lists", list));
-    judge.see("payoutsImport", &send("POST", "/lists", b"Name\n"));
+    checker.see("payoutsImport", &send("POST", "/lists", list));
+    checker.see("payoutsImport", &send("POST", "/lists", b"Name\n"));
     let file = loop {
-        judge.see("payoutsSend", &send("POST", "/send", b""));
+        checker.see("payoutsSend", &send("POST", "/send", b""));
         let files: serde_json::Value =
             serde_json::from_slice(&node.get("/v1/payouts/files").body).expect("JSON");
         if files["items"][0]["state"] == "written" {
@@ -65,44 +65,44 @@ pub(super) fn see_payouts(node: &TestNode, judge: &mut Judge<'_>) {
             ));
         }
     };
-    judge.see("payoutsContent", &file);
-    judge.see("payoutsContent", &node.get("/v1/payouts/files/x/content"));
-    judge.see("payoutsRead", &send("POST", "/inbox", &file.body));
-    judge.see("payoutsRead", &send("POST", "/inbox", b"<html/>"));
+    checker.see("payoutsContent", &file);
+    checker.see("payoutsContent", &node.get("/v1/payouts/files/x/content"));
+    checker.see("payoutsRead", &send("POST", "/inbox", &file.body));
+    checker.see("payoutsRead", &send("POST", "/inbox", b"<html/>"));
 }
 
-pub(super) fn see_experiments(node: &TestNode, judge: &mut Judge<'_>) {
+pub(super) fn see_experiments(node: &TestNode, checker: &mut Checker<'_>) {
     let post = |path: &str, body: &[u8]| {
         let headers = ["Content-Type: application/json"];
         node.request("POST", &format!("/v1/experiments{path}"), &headers, body)
     };
     let plan = br#"{"plan": {"id": "e", "variants": ["a", "b"], "metrics": [{"name": "m", "kind": "count", "event": "x"}]}}"#;
-    judge.see("experimentsApply", &post("", plan));
-    judge.see("experimentsStart", &post("/e/start", b""));
+    checker.see("experimentsApply", &post("", plan));
+    checker.see("experimentsStart", &post("/e/start", b""));
     for rows in [
         &b"time,unit,variant,event\n2026-01-04,u,a,x\n"[..],
         b"time\n1\n",
     ] {
-        judge.see(
+        checker.see(
             "experimentsExposures",
             &post("/exposures?experiment=e", rows),
         );
-        judge.see("experimentsEvents", &post("/events", rows));
+        checker.see("experimentsEvents", &post("/events", rows));
     }
     for id in ["e", "none"] {
         let report = format!("/v1/experiments/{id}/report");
-        judge.see("experimentsReport", &node.get(&report));
-        judge.see(
+        checker.see("experimentsReport", &node.get(&report));
+        checker.see(
             "experimentsReportPage",
             &node.get(&format!("{report}.html")),
         );
     }
 }
 
-pub(super) fn see_models(node: &TestNode, judge: &mut Judge<'_>) {
+pub(super) fn see_models(node: &TestNode, checker: &mut Checker<'_>) {
     let forest = include_bytes!("../../../../../../fixtures/churn/forest.onnx");
     for file in [&forest[..], b"no model"] {
-        judge.see(
+        checker.see(
             "modelsAdd",
             &node.request("POST", "/v1/models/m/versions", &[], file),
         );
@@ -127,27 +127,27 @@ pub(super) fn see_models(node: &TestNode, judge: &mut Judge<'_>) {
         ("modelsRepeat", &format!("{prediction}/repeat")),
         ("modelsExplain", &format!("{prediction}/explain")),
     ] {
-        judge.see(id, &node.get(&format!("/v1/models/m{path}")));
+        checker.see(id, &node.get(&format!("/v1/models/m{path}")));
     }
 }
 
 /// The node downloads a file from a second one.
-pub(super) fn see_gnutella(node: &TestNode, judge: &mut Judge<'_>) {
-    let folder = tempfile::tempdir().expect("a folder");
-    std::fs::write(folder.path().join("x.txt"), "x").expect("written");
+pub(super) fn see_gnutella(node: &TestNode, checker: &mut Checker<'_>) {
+    let directory = tempfile::tempdir().expect("a folder");
+    std::fs::write(directory.path().join("x.txt"), "x").expect("written");
     let address = node.node().gnutella().expect("it is on").address();
     let _other = TestNode::start_with(|config| {
         config.gnutella.listen = "127.0.0.1:0".parse().ok();
         config.gnutella.peers = vec![address.to_string()];
-        config.gnutella.folders = vec![folder.path().to_owned()];
+        config.gnutella.folders = vec![directory.path().to_owned()];
     });
     let hash = "11f6ad8ec52a2984abaafd7c3b516503785c2072";
     let file = format!("/v1/gnutella/downloads/{hash}/file");
-    judge.see("gnutellaFile", &node.get(&file));
+    checker.see("gnutellaFile", &node.get(&file));
     let request = format!(r#"{{"hash": "{hash}"}}"#);
     let begun = node.post("/v1/gnutella/downloads", &request);
-    judge.see("gnutellaStartDownload", &begun);
+    checker.see("gnutellaStartDownload", &begun);
     wait_for("the download", || node.get(&file).status == 200);
-    judge.see("gnutellaFile", &node.get(&file));
-    judge.see("gnutellaPeers", &node.get("/v1/gnutella/peers"));
+    checker.see("gnutellaFile", &node.get(&file));
+    checker.see("gnutellaPeers", &node.get("/v1/gnutella/peers"));
 }

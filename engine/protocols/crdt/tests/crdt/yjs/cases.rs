@@ -1,7 +1,7 @@
 //! Documents that Yjs wrote, and what Yjs made of them.
 
 use crate::yjs::{bytes, written};
-use holdfast_crdt::{Document, Place, Shape, StateVector};
+use holdfast_crdt::{Document, Shape, StateVector, TypeRef};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ struct Case {
 
 impl Case {
     #[track_caller]
-    fn check(&self, document: &Document, how: &str) {
+    fn check(&self, document: &Document, label: &str) {
         for (name, expected) in &self.result {
             let shape = match expected.as_object().and_then(|object| object.keys().next()) {
                 Some(key) if key == "$map" => Shape::Map,
@@ -26,16 +26,16 @@ impl Case {
                 Some(key) if key == "$xml" => Shape::XmlFragment,
                 _ => Shape::Text,
             };
-            let held = document.read(&Place::Root(name.clone()), Some(shape));
-            let held = held.map_or(Value::Null, |held| written(&held));
-            assert_eq!(held, *expected, "{}, {name}, {how}", self.name);
+            let content = document.read(&TypeRef::Root(name.clone()), Some(shape));
+            let content = content.map_or(Value::Null, |content| written(&content));
+            assert_eq!(content, *expected, "{}, {name}, {label}", self.name);
         }
         let clocks = self.state_vector.iter();
         let clocks = clocks.map(|(client, clock)| (client.parse().expect("a number"), *clock));
         assert_eq!(
             document.state_vector(),
             StateVector(clocks.collect()),
-            "{}, {how}",
+            "{}, {label}",
             self.name
         );
     }
@@ -57,22 +57,24 @@ fn documents_of_yjs_hold_what_yjs_says() {
         assert_eq!(document.waiting().count(), 0, "{}", case.name);
         case.check(&document, "update by update");
 
-        let mut whole = Document::default();
-        whole.apply(&bytes(&case.encoded_state)).expect("an update");
-        case.check(&whole, "as a whole");
+        let mut merged = Document::default();
+        merged
+            .apply(&bytes(&case.encoded_state))
+            .expect("an update");
+        case.check(&merged, "as a whole");
 
-        for (written, how) in [
+        for (written, label) in [
             (&document, "our own writing"),
-            (&whole, "our writing of the whole"),
+            (&merged, "our writing of the whole"),
         ] {
             let mut again = Document::default();
             let encoded = written.encode(&StateVector::default());
             again.apply(&encoded).expect("an update");
-            case.check(&again, how);
+            case.check(&again, label);
             assert_eq!(
                 again.encode(&StateVector::default()),
                 encoded,
-                "{}, {how}",
+                "{}, {label}",
                 case.name
             );
         }

@@ -2,7 +2,7 @@
 
 use crate::yjs::{bytes, written};
 use base64::{Engine, prelude::BASE64_STANDARD};
-use holdfast_crdt::{Any, Document, Place, Shape};
+use holdfast_crdt::{Any, Document, Shape, TypeRef};
 use rand_chacha::{
     ChaCha8Rng,
     rand_core::{RngCore, SeedableRng},
@@ -17,7 +17,7 @@ use std::{
 /// Documents of Yjs in a process of their own.
 struct Yjs {
     process: Child,
-    answers: BufReader<ChildStdout>,
+    responses: BufReader<ChildStdout>,
 }
 
 impl Yjs {
@@ -30,15 +30,15 @@ impl Yjs {
             .stdout(Stdio::piped())
             .spawn()
             .expect("Node.js runs");
-        let answers = BufReader::new(process.stdout.take().expect("a pipe"));
-        Yjs { process, answers }
+        let responses = BufReader::new(process.stdout.take().expect("a pipe"));
+        Yjs { process, responses }
     }
 
-    fn ask(&mut self, order: &Value) -> Value {
+    fn call(&mut self, order: &Value) -> Value {
         let orders = self.process.stdin.as_mut().expect("a pipe");
         writeln!(orders, "{order}").expect("it reads");
         let mut line = String::new();
-        self.answers.read_line(&mut line).expect("it answers");
+        self.responses.read_line(&mut line).expect("it answers");
         serde_json::from_str(&line).expect("JSON")
     }
 }
@@ -68,18 +68,18 @@ impl History<'_> {
         (self.rng.next_u64() % below as u64) as usize
     }
 
-    fn ask(&mut self, order: &Value) -> Value {
-        let answer = self.yjs.ask(order);
-        let updates = answer["updates"].as_array().expect("a list");
+    fn call(&mut self, order: &Value) -> Value {
+        let response = self.yjs.call(order);
+        let updates = response["updates"].as_array().expect("a list");
         for (document, updates) in updates.iter().enumerate() {
             for update in updates.as_array().expect("a list") {
-                self.tell(document, bytes(update.as_str().expect("base64")));
+                self.broadcast(document, bytes(update.as_str().expect("base64")));
             }
         }
-        answer
+        response
     }
 
-    fn tell(&mut self, from: usize, update: Vec<u8>) {
+    fn broadcast(&mut self, from: usize, update: Vec<u8>) {
         self.updates.push(update);
         for (document, coming) in self.coming.iter_mut().enumerate() {
             if document != from {
@@ -91,16 +91,16 @@ impl History<'_> {
     fn edit(&mut self, document: usize) {
         let Some(own) = document.checked_sub(THEIRS) else {
             let number = self.draw(1 << 30);
-            self.ask(&json!({"do": "edit", "document": document, "number": number}));
+            self.call(&json!({"do": "edit", "document": document, "number": number}));
             return;
         };
-        let (text, map) = (Place::from("text"), Place::from("map"));
+        let (text, map) = (TypeRef::from("text"), TypeRef::from("map"));
         let length = self.ours[own].length(&text) as usize;
         let at = self.draw(length + 1);
-        let (some, what) = (self.draw((length - at).min(6) + 1) as u32, self.draw(6));
+        let (some, action) = (self.draw((length - at).min(6) + 1) as u32, self.draw(6));
         let mut edit = self.ours[own].edit(1_000 + own as u64);
         let at = at as u32;
-        let edited = match what {
+        let edited = match action {
             0 => edit.delete(&text, at, some),
             1 => edit.mark(&text, at, some, "bold", &json!(true)),
             2 => edit.mark(&text, at, some, "bold", &Value::Null),
@@ -109,7 +109,7 @@ impl History<'_> {
         };
         edited.expect("it is there");
         if let Some(update) = edit.finish() {
-            self.tell(document, update);
+            self.broadcast(document, update);
         }
     }
 
@@ -126,7 +126,7 @@ impl History<'_> {
                 .expect("an update"),
             None => {
                 let update = BASE64_STANDARD.encode(&self.updates[update]);
-                self.ask(&json!({"do": "apply", "document": document, "update": update}));
+                self.call(&json!({"do": "apply", "document": document, "update": update}));
             }
         }
         true
@@ -134,9 +134,9 @@ impl History<'_> {
 
     fn read(&mut self, document: usize) -> Value {
         let Some(own) = document.checked_sub(THEIRS) else {
-            let answer = self.ask(&json!({"do": "read", "document": document}));
-            assert_eq!(answer["waits"], false);
-            return answer["held"].clone();
+            let response = self.call(&json!({"do": "read", "document": document}));
+            assert_eq!(response["waits"], false);
+            return response["held"].clone();
         };
         let ours = &self.ours[own];
         ours.check();
@@ -172,7 +172,7 @@ fn random_edits_end_alike_in_yjs_and_here() {
             updates: Vec::new(),
             coming: vec![Vec::new(); THEIRS + OURS],
         };
-        history.ask(&json!({"do": "begin", "clients": clients}));
+        history.call(&json!({"do": "begin", "clients": clients}));
         for _ in 0..40 {
             let document = history.draw(THEIRS + OURS);
             history.edit(document);

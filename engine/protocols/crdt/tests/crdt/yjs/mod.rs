@@ -9,31 +9,34 @@ mod cases;
 mod live;
 
 use base64::{Engine, prelude::BASE64_STANDARD};
-use holdfast_crdt::{Any, Held, Piece};
+use holdfast_crdt::{Any, Content, Span};
 use serde_json::{Map, Value, json};
 
 /// What a document holds, as the cases write it.
-fn written(held: &Held) -> Value {
-    match held {
-        Held::Value(value) => value.to_json(),
-        Held::Map(members) => {
+fn written(content: &Content) -> Value {
+    match content {
+        Content::Value(value) => value.to_json(),
+        Content::Map(members) => {
             let members = members
                 .iter()
-                .map(|(key, held)| (key.clone(), written(held)));
+                .map(|(key, content)| (key.clone(), written(content)));
             json!({"$map": members.collect::<Map<_, _>>()})
         }
-        Held::Array(all) => json!({"$array": all.iter().map(written).collect::<Vec<_>>()}),
-        Held::Xml(text) => json!({"$xml": text}),
-        Held::Document { guid, options } => json!({"$subdoc": guid, "opts": options.to_json()}),
-        Held::Text(pieces) => {
-            let delta = pieces
-                .iter()
-                .map(|Piece { held, marks }| match marks.is_empty() {
-                    true => json!({"insert": written(held)}),
-                    false => json!({"insert": written(held), "attributes": marks}),
-                });
-            let texts = pieces.iter().filter_map(|piece| match &piece.held {
-                Held::Value(Any::Text(text)) => Some(&text[..]),
+        Content::Array(all) => json!({"$array": all.iter().map(written).collect::<Vec<_>>()}),
+        Content::Xml(text) => json!({"$xml": text}),
+        Content::Document { guid, options } => json!({"$subdoc": guid, "opts": options.to_json()}),
+        Content::Text(spans) => {
+            let delta = spans.iter().map(
+                |Span {
+                     held: content,
+                     marks,
+                 }| match marks.is_empty() {
+                    true => json!({"insert": written(content)}),
+                    false => json!({"insert": written(content), "attributes": marks}),
+                },
+            );
+            let texts = spans.iter().filter_map(|span| match &span.held {
+                Content::Value(Any::Text(text)) => Some(&text[..]),
                 _ => None,
             });
             json!({"$text": texts.collect::<String>(), "delta": delta.collect::<Vec<_>>()})

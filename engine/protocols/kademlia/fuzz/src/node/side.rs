@@ -10,8 +10,8 @@ use holdfast_kademlia::krpc::{
 };
 use holdfast_kademlia::peers::SAMPLE_LIMIT;
 use holdfast_kademlia::{
-    Event, Finished, Id, LookupId, MAX_PATHS, MAX_PEERS, MAX_REFRESHES, MAX_REPLACEMENTS,
-    MAX_UNDER_WAY, Nanos, Node, Outbox, Refused, Request, Sibling,
+    Event, Finished, Id, LookupError, LookupId, MAX_PATHS, MAX_PEERS, MAX_REFRESHES,
+    MAX_REPLACEMENTS, MAX_UNDER_WAY, Nanos, Node, Outbox, Request, Sibling,
 };
 use rand_chacha::ChaCha8Rng;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,7 +27,7 @@ const MAX_BYTES: usize = 1 << 20;
 const MAX_TOKENS: usize = 1_000;
 
 /// A query that the node sent and that has no response yet.
-pub struct Asked<A> {
+pub struct PendingQuery<A> {
     pub to: A,
     pub transaction: Vec<u8>,
     pub datagram: Vec<u8>,
@@ -35,11 +35,11 @@ pub struct Asked<A> {
 }
 
 /// A lookup requested from the node.
-struct Wanted {
+struct RequestedLookup {
     request: Request,
     peers: BTreeSet<SocketAddr>,
     /// The sequence number of the newest item reported.
-    told: Option<Option<i64>>,
+    reported: Option<Option<i64>>,
 }
 
 /// The input that triggered a node's output.
@@ -50,7 +50,7 @@ pub enum Cause<'a, A> {
     /// A malformed query.
     Malformed(A, &'a Message<'a>),
     /// A response. The flag is whether it matches one of the node's queries.
-    Answer(bool),
+    Response(bool),
     /// A datagram that must be ignored.
     Noise,
     /// A timer or a local command.
@@ -62,7 +62,7 @@ pub struct Side<A> {
     pub node: Node<A>,
     out: Outbox<A>,
     /// The in-flight queries, oldest first.
-    pub asked: Vec<Asked<A>>,
+    pub in_flight: Vec<PendingQuery<A>>,
     /// The time at which each address was last verified.
     proven: BTreeMap<A, Nanos>,
     /// The addresses given to the node as known contacts.
@@ -71,7 +71,7 @@ pub struct Side<A> {
     pub tokens: Vec<(IpAddr, Id, Vec<u8>)>,
     /// The peer addresses that may have been accepted in announces.
     announced: BTreeSet<SocketAddr>,
-    wanted: BTreeMap<LookupId, Wanted>,
+    lookups: BTreeMap<LookupId, RequestedLookup>,
     /// The id advertised for each address.
     pub named: BTreeMap<A, Id>,
     /// The statistics so far.
@@ -83,12 +83,12 @@ impl<A: Family> Side<A> {
         Side {
             node,
             out: Outbox::new(),
-            asked: Vec::new(),
+            in_flight: Vec::new(),
             proven: BTreeMap::new(),
             adopted: BTreeSet::new(),
             tokens: Vec::new(),
             announced: BTreeSet::new(),
-            wanted: BTreeMap::new(),
+            lookups: BTreeMap::new(),
             named: BTreeMap::new(),
             played: Played::default(),
         }
@@ -97,8 +97,8 @@ impl<A: Family> Side<A> {
     /// Replaces the node with one that has only the saved contacts. The rest of the network keeps its state.
     pub fn restart(&mut self, now: Nanos, node: Node<A>, contacts: &[Contact<A>]) {
         self.node = node;
-        self.asked.clear();
-        self.wanted.clear();
+        self.in_flight.clear();
+        self.lookups.clear();
         self.proven.clear();
         self.announced.clear();
         self.adopted.clear();
@@ -116,8 +116,8 @@ impl<A: Family> Side<A> {
     }
 
     /// Returns the number of requested lookups that have not finished.
-    pub fn wanted(&self) -> usize {
-        self.wanted.len()
+    pub fn pending_lookups(&self) -> usize {
+        self.lookups.len()
     }
 
     pub fn join(&mut self, now: Nanos, seeds: &[A], rng: &mut ChaCha8Rng) {
@@ -129,28 +129,28 @@ impl<A: Family> Side<A> {
         let started = self.node.start(now, request.clone(), rng, &mut self.out);
         match started {
             Ok(id) => {
-                let wanted = Wanted {
+                let requested = RequestedLookup {
                     request,
                     peers: BTreeSet::new(),
-                    told: None,
+                    reported: None,
                 };
                 assert!(
-                    self.wanted.insert(id, wanted).is_none(),
+                    self.lookups.insert(id, requested).is_none(),
                     "lookup id was reused"
                 );
             }
-            Err(Refused::Busy) => assert!(self.wanted.len() >= self.node.config().lookups),
-            Err(Refused::Invalid(_)) => assert!(request.target().is_err()),
+            Err(LookupError::Busy) => assert!(self.lookups.len() >= self.node.config().lookups),
+            Err(LookupError::Invalid(_)) => assert!(request.target().is_err()),
         }
         self.settle(now, Cause::Own);
     }
 
     /// Cancels one of the lookups.
     pub fn cancel(&mut self, which: u8) {
-        let ids = self.wanted.keys();
+        let ids = self.lookups.keys();
         let Some(id) = ids
             .copied()
-            .nth(usize::from(which) % self.wanted.len().max(1))
+            .nth(usize::from(which) % self.lookups.len().max(1))
         else {
             assert!(!self.node.cancel(LookupId(u64::MAX)));
             return;
@@ -159,7 +159,7 @@ impl<A: Family> Side<A> {
             self.node.cancel(id),
             "running lookup could not be cancelled"
         );
-        self.wanted.remove(&id);
+        self.lookups.remove(&id);
     }
 
     pub fn wake(&mut self, now: Nanos, rng: &mut ChaCha8Rng) {
@@ -181,25 +181,28 @@ impl<A: Family> Side<A> {
         rng: &mut ChaCha8Rng,
     ) {
         let decoded = Message::decode(datagram);
-        let answer = decoded.as_ref().err().and_then(|refused| refused.answer());
+        let response = decoded
+            .as_ref()
+            .err()
+            .and_then(|malformed| malformed.response());
         let cause = match &decoded {
             _ if !from.is_contactable() => Cause::Noise,
             Ok(message) => match &message.body {
                 Body::Query(query) => Cause::Query(from, message, query),
                 Body::Reply(_) | Body::Error(_) => {
-                    let is_it = |asked: &Asked<A>| {
-                        asked.to == from && asked.transaction == message.transaction
+                    let is_it = |pending: &PendingQuery<A>| {
+                        pending.to == from && pending.transaction == message.transaction
                     };
-                    let place = self.asked.iter().rposition(is_it);
-                    if let Some(place) = place {
-                        self.asked.remove(place);
+                    let index = self.in_flight.iter().rposition(is_it);
+                    if let Some(index) = index {
+                        self.in_flight.remove(index);
                         self.proven.insert(from, now);
                     }
-                    Cause::Answer(place.is_some())
+                    Cause::Response(index.is_some())
                 }
             },
-            Err(_) => match &answer {
-                Some(answer) => Cause::Malformed(from, answer),
+            Err(_) => match &response {
+                Some(response) => Cause::Malformed(from, response),
                 None => Cause::Noise,
             },
         };
@@ -211,7 +214,7 @@ impl<A: Family> Side<A> {
     /// Checks all of the node's pending output.
     fn settle(&mut self, now: Nanos, cause: Cause<'_, A>) {
         let mut out = std::mem::take(&mut self.out);
-        let (mut answers, mut queries) = (0, 0);
+        let (mut responses, mut queries) = (0, 0);
         for (to, bytes) in out.datagrams() {
             self.played.digest = crc32c::crc32c_append(self.played.digest, bytes);
             assert!(to.is_contactable(), "sent to uncontactable address {to}");
@@ -224,7 +227,7 @@ impl<A: Family> Side<A> {
                 Body::Query(query) => {
                     queries += 1;
                     self.check_query(to, query, bytes.len(), &cause);
-                    self.asked.push(Asked {
+                    self.in_flight.push(PendingQuery {
                         to,
                         transaction: message.transaction.to_vec(),
                         datagram: bytes.to_vec(),
@@ -232,39 +235,39 @@ impl<A: Family> Side<A> {
                     });
                 }
                 Body::Reply(_) | Body::Error(_) => {
-                    answers += 1;
+                    responses += 1;
                     self.played.answered += 1;
-                    self.check_answer(now, to, &message, bytes.len(), &cause);
+                    self.check_response(now, to, &message, bytes.len(), &cause);
                 }
             }
         }
-        assert!(answers <= 1, "multiple responses to one datagram");
+        assert!(responses <= 1, "multiple responses to one datagram");
         match cause {
             Cause::Query(from, _, query) => {
                 assert!(
                     queries <= 1,
                     "an incoming query triggered multiple outgoing queries"
                 );
-                if answers == 0 {
+                if responses == 0 {
                     self.may_have_stored(now, from, query);
                 }
             }
-            Cause::Malformed(..) | Cause::Noise | Cause::Answer(false) => {
+            Cause::Malformed(..) | Cause::Noise | Cause::Response(false) => {
                 assert!(queries == 0, "an ignored datagram triggered a query");
                 assert!(
                     out.events.is_empty(),
                     "an ignored datagram triggered an event"
                 );
             }
-            Cause::Answer(true) | Cause::Own => {}
+            Cause::Response(true) | Cause::Own => {}
         }
         for event in out.events.drain(..) {
             self.check_event(event);
         }
         out.clear();
         self.out = out;
-        self.asked
-            .retain(|asked| now - asked.sent < FORGOTTEN_AFTER);
+        self.in_flight
+            .retain(|pending| now - pending.sent < FORGOTTEN_AFTER);
     }
 
     fn check_query(&self, to: A, query: &Query<'_>, length: usize, cause: &Cause<'_, A>) {
@@ -284,7 +287,7 @@ impl<A: Family> Side<A> {
     }
 
     /// Checks a response's contents, recipient and size.
-    fn check_answer(
+    fn check_response(
         &mut self,
         now: Nanos,
         to: A,
@@ -295,19 +298,19 @@ impl<A: Family> Side<A> {
         assert!(!self.node.config().read_only, "a read-only node responded");
         assert!(message.requester.is_none_or(|seen| seen == to.into()));
         let from = match cause {
-            Cause::Query(from, asked, query) => {
-                assert_eq!(message.transaction, asked.transaction);
+            Cause::Query(from, request, query) => {
+                assert_eq!(message.transaction, request.transaction);
                 if let Body::Reply(reply) = &message.body {
                     self.check_reply(now, *from, query, reply);
                 }
                 *from
             }
-            Cause::Malformed(from, answer) => {
-                assert_eq!(message.transaction, answer.transaction);
-                assert_eq!(message.body, answer.body);
+            Cause::Malformed(from, response) => {
+                assert_eq!(message.transaction, response.transaction);
+                assert_eq!(message.body, response.body);
                 *from
             }
-            Cause::Answer(_) | Cause::Noise | Cause::Own => {
+            Cause::Response(_) | Cause::Noise | Cause::Own => {
                 panic!("sent a response without a query")
             }
         };
@@ -328,16 +331,16 @@ impl<A: Family> Side<A> {
         assert_eq!(reply.id, OWN);
         assert!(reply.nodes.is_none_or(|nodes| nodes.count() <= k));
         assert!(reply.nodes6.is_none_or(|nodes| nodes.count() <= k));
-        for told in A::contacts(reply)
+        for contact in A::contacts(reply)
             .iter()
             .flat_map(|contacts| contacts.iter())
         {
             let mut known = self.node.table().contacts();
             assert!(
-                known.any(|known| known == told),
-                "returned {told:?}, which is not in the routing table"
+                known.any(|known| known == contact),
+                "returned {contact:?}, which is not in the routing table"
             );
-            assert_ne!(told.id, query.id, "returned the requester's own contact");
+            assert_ne!(contact.id, query.id, "returned the requester's own contact");
         }
         for peer in reply.peers.iter() {
             assert!(
@@ -400,7 +403,8 @@ impl<A: Family> Side<A> {
     fn check_stored(&mut self, now: Nanos, from: A, query: &Query<'_>, target: Id, token: &[u8]) {
         let ip = from.ip_address();
         let mut tokens = self.tokens.iter();
-        let is_given = tokens.any(|(to, of, given)| (*to, *of, &given[..]) == (ip, target, token));
+        let is_given =
+            tokens.any(|(to, of, issued)| (*to, *of, &issued[..]) == (ip, target, token));
         assert!(
             is_given,
             "accepted a token that was never issued to {ip} for {target}"
@@ -435,24 +439,24 @@ impl<A: Family> Side<A> {
         }
         match event {
             Event::Peers { lookup, peers } => {
-                let wanted = self.wanted.get_mut(&lookup).expect("it was asked for");
+                let requested = self.lookups.get_mut(&lookup).expect("it was asked for");
                 assert!(matches!(
-                    wanted.request,
+                    requested.request,
                     Request::GetPeers { .. } | Request::Announce { .. }
                 ));
                 for peer in peers {
                     assert!(peer.port() != 0 && !peer.ip().is_unspecified());
-                    assert!(wanted.peers.insert(peer), "peer {peer} reported twice");
+                    assert!(requested.peers.insert(peer), "peer {peer} reported twice");
                 }
-                assert!(wanted.peers.len() <= MAX_PEERS);
+                assert!(requested.peers.len() <= MAX_PEERS);
             }
             Event::Item {
                 lookup,
                 value,
                 version,
             } => {
-                let wanted = self.wanted.get_mut(&lookup).expect("it was asked for");
-                let Request::Get { target, salt, .. } = &wanted.request else {
+                let requested = self.lookups.get_mut(&lookup).expect("it was asked for");
+                let Request::Get { target, salt, .. } = &requested.request else {
                     panic!("item reported for a lookup that is not a get");
                 };
                 let raw = Raw::parse(&value).expect("a value is bencode");
@@ -473,20 +477,22 @@ impl<A: Family> Side<A> {
                     }
                 }
                 let sequence = version.map(|(sequence, _)| sequence);
-                let is_new = wanted.told.is_none_or(|told| told < sequence);
+                let is_new = requested
+                    .reported
+                    .is_none_or(|reported| reported < sequence);
                 assert!(is_new, "reported an item version that is not newer");
-                wanted.told = Some(sequence);
+                requested.reported = Some(sequence);
             }
             Event::Samples { lookup, ids, .. } => {
-                let wanted = self.wanted.get(&lookup).expect("it was asked for");
-                assert!(matches!(wanted.request, Request::Sample { .. }));
+                let requested = self.lookups.get(&lookup).expect("it was asked for");
+                assert!(matches!(requested.request, Request::Sample { .. }));
                 assert!(ids.len() <= MAX_PEERS);
             }
             Event::Finished(finished) => {
-                let wanted = self.wanted.remove(&finished.lookup);
-                let wanted = wanted.expect("it was begun and has not ended");
-                assert_eq!(wanted.request.target(), Ok(finished.target));
-                self.check_finished(&wanted.request, &finished);
+                let requested = self.lookups.remove(&finished.lookup);
+                let requested = requested.expect("it was begun and has not ended");
+                assert_eq!(requested.request.target(), Ok(finished.target));
+                self.check_finished(&requested.request, &finished);
             }
             Event::SeenAt(_) => {}
         }
@@ -496,8 +502,8 @@ impl<A: Family> Side<A> {
         let config = self.node.config();
         let steps = &finished.steps;
         assert!(steps.len() <= config.lookup_queries);
-        for (place, step) in steps.iter().enumerate() {
-            assert!(step.named_by.is_none_or(|by| usize::from(by) < place));
+        for (index, step) in steps.iter().enumerate() {
+            assert!(step.named_by.is_none_or(|by| usize::from(by) < index));
             assert!(
                 step.answered_after
                     .is_none_or(|after| after >= step.asked_after)
@@ -505,35 +511,35 @@ impl<A: Family> Side<A> {
             assert!(usize::from(step.path) < MAX_PATHS.min(config.paths.max(1)));
             assert!(step.contact.id != OWN && step.contact.address.is_contactable());
         }
-        let answered = steps.iter().filter(|step| step.answered_after.is_some());
-        let answered: Vec<Contact<A>> = answered.map(|step| step.contact).collect();
+        let responded = steps.iter().filter(|step| step.answered_after.is_some());
+        let responded: Vec<Contact<A>> = responded.map(|step| step.contact).collect();
         assert!(finished.closest.len() <= config.k);
         let target = finished.target;
         let is_closer =
             |a: &Contact<A>, b: &Contact<A>| target.distance(a.id) <= target.distance(b.id);
         assert!(finished.closest.is_sorted_by(is_closer));
-        for (place, contact) in finished.closest.iter().enumerate() {
+        for (index, contact) in finished.closest.iter().enumerate() {
             assert!(
-                answered.contains(contact),
+                responded.contains(contact),
                 "{contact:?} is in the result but never responded"
             );
             assert!(
-                !finished.closest[..place].contains(contact),
+                !finished.closest[..index].contains(contact),
                 "duplicate contact in the result"
             );
         }
         assert!(finished.replies as usize <= steps.len());
         assert!(finished.hops as usize <= steps.len());
         assert!(finished.path <= finished.took && finished.found_after <= finished.took);
-        let refused = finished
+        let rejected = finished
             .refusals
             .iter()
             .map(|(_, count)| count)
             .sum::<u32>();
-        let asked_to_store = finished.stored + refused;
-        assert!(asked_to_store as usize <= config.k);
+        let store_requests = finished.stored + rejected;
+        assert!(store_requests as usize <= config.k);
         let stores = matches!(request, Request::Announce { .. } | Request::Put(_));
-        assert!(stores || asked_to_store == 0);
+        assert!(stores || store_requests == 0);
     }
 
     /// Checks the invariants between steps: all bounds hold, and the routing table contains only verified or adopted
@@ -542,8 +548,8 @@ impl<A: Family> Side<A> {
         let node = &self.node;
         node.check();
         assert!(node.queries() <= MAX_UNDER_WAY);
-        assert!(self.wanted.len() <= node.config().lookups);
-        assert!(node.lookups() <= self.wanted.len() + OWN_LOOKUPS);
+        assert!(self.lookups.len() <= node.config().lookups);
+        assert!(node.lookups() <= self.lookups.len() + OWN_LOOKUPS);
         assert!(
             node.bytes() <= MAX_BYTES,
             "node uses too much memory: {} bytes",

@@ -11,18 +11,18 @@ use std::panic::catch_unwind;
 use std::path::{Path, PathBuf};
 
 /// What may be kept of all targets together, bytes: it is in the repository for ever.
-const MOST_BYTES: usize = 2_000_000;
+const MAX_BYTES: usize = 2_000_000;
 
-fn folder(target: Target) -> PathBuf {
+fn directory(target: Target) -> PathBuf {
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../../fixtures/fuzz/kademlia");
     fixtures.join(target.name())
 }
 
 /// Inputs by the names of their files.
-fn kept(target: Target) -> BTreeMap<String, Vec<u8>> {
-    let folder = folder(target);
-    let files = std::fs::read_dir(&folder)
-        .unwrap_or_else(|error| panic!("{} cannot be read: {error}", folder.display()));
+fn stored_inputs(target: Target) -> BTreeMap<String, Vec<u8>> {
+    let directory = directory(target);
+    let files = std::fs::read_dir(&directory)
+        .unwrap_or_else(|error| panic!("{} cannot be read: {error}", directory.display()));
     let inputs = files.map(|file| {
         let file = file.expect("it was listed");
         let input = std::fs::read(file.path()).expect("it was listed");
@@ -33,7 +33,7 @@ fn kept(target: Target) -> BTreeMap<String, Vec<u8>> {
 
 /// Runs all that is kept of a target, twice: an input decides everything.
 fn replay(target: Target) {
-    let inputs = kept(target);
+    let inputs = stored_inputs(target);
     // Fewer say that most of it was lost.
     assert!(inputs.len() > 50, "{} inputs are kept", inputs.len());
     for (name, input) in inputs {
@@ -59,9 +59,9 @@ fn other_formats() {
 
 #[test]
 fn the_corpus_is_small() {
-    let inputs = Target::ALL.into_iter().flat_map(kept);
+    let inputs = Target::ALL.into_iter().flat_map(stored_inputs);
     let bytes: usize = inputs.map(|(_, input)| input.len()).sum();
-    assert!(bytes <= MOST_BYTES, "{bytes} bytes are kept");
+    assert!(bytes <= MAX_BYTES, "{bytes} bytes are kept");
 }
 
 /// Kept histories are more than noise: were the steps read otherwise one day, they would say little, and pass.
@@ -69,7 +69,7 @@ fn the_corpus_is_small() {
 fn histories_of_a_node() {
     replay(Target::Node);
     let mut all = Played::default();
-    for input in kept(Target::Node).values() {
+    for input in stored_inputs(Target::Node).values() {
         let played = node::run(input);
         all.answered += played.answered;
         all.stored += played.stored;
@@ -84,14 +84,14 @@ fn histories_of_a_node() {
 /// without.
 #[test]
 #[cfg(debug_assertions)]
-fn kept_histories_find_planted_bugs() {
-    let mut inputs = kept(Target::Node);
+fn stored_histories_find_planted_bugs() {
+    let mut inputs = stored_inputs(Target::Node);
     // Somebody answers what he was not asked. To the nodes as they are that is nothing new, so that no such history has to
     // be among those that are kept.
     let known: Vec<u8> = (0..20).flat_map(|byte| [byte, byte]).collect();
     let lookup = [14, 0, 9, 0];
-    let answer = [6, 200, 0, 1, 1, 3, 3];
-    let from_elsewhere = [&[0x60, 1, 22, 20][..], &known, &lookup, &answer].concat();
+    let response = [6, 200, 0, 1, 1, 3, 3];
+    let from_elsewhere = [&[0x60, 1, 22, 20][..], &known, &lookup, &response].concat();
     inputs.insert("from elsewhere".to_string(), from_elsewhere);
     let planted = [
         Mutant::UnverifiedContacts,
@@ -120,13 +120,13 @@ fn kept_histories_find_planted_bugs() {
 fn changed_inputs_break_nothing() {
     let mut rng = ChaCha8Rng::seed_from_u64(1);
     for (target, changes) in [(Target::Codec, 20_000), (Target::Node, 200)] {
-        let inputs: Vec<Vec<u8>> = kept(target).into_values().collect();
+        let inputs: Vec<Vec<u8>> = stored_inputs(target).into_values().collect();
         for _ in 0..changes {
             let mut input = inputs[rng.random_range(0..inputs.len())].clone();
             let size = input.len();
             input.resize(size + 500, 0);
-            let most = input.len();
-            let changed = mutation::mutate(target, &mut input, size, most, rng.random());
+            let max_len = input.len();
+            let changed = mutation::mutate(target, &mut input, size, max_len, rng.random());
             input.truncate(changed.unwrap_or(size));
             if catch_unwind(|| target.run(&input)).is_err() {
                 panic!("{target:?} breaks by {}", input.escape_ascii());

@@ -37,8 +37,9 @@ fn datagrams() -> Vec<Vec<u8>> {
 
 /// The datagrams of other clients.
 fn foreign() -> Vec<Vec<u8>> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../../fixtures/kademlia/corpus");
-    let files = std::fs::read_dir(folder).expect("the fixtures are there");
+    let directory =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../../fixtures/kademlia/corpus");
+    let files = std::fs::read_dir(directory).expect("the fixtures are there");
     let mut paths: Vec<_> = files
         .map(|file| file.expect("it is there").path())
         .collect();

@@ -7,7 +7,7 @@ use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 const ELECTION_TIMEOUT: Nanos = 100_000_000;
 const SNAPSHOT_ENTRIES: u64 = 10;
 const COMMAND_BYTES: usize = 1_000;
-const HELD_COMMANDS: u64 = 100;
+const RETAINED_COMMANDS: u64 = 100;
 
 /// The only voter of a group, whose learner has acknowledged the first entry.
 struct Leader {
@@ -45,7 +45,7 @@ fn settings() -> Settings {
         snapshot_entries: SNAPSHOT_ENTRIES,
         snapshot_bytes: u64::MAX,
         keep_entries: 1,
-        hold_bytes: HELD_COMMANDS * COMMAND_BYTES as u64,
+        hold_bytes: RETAINED_COMMANDS * COMMAND_BYTES as u64,
         snapshot_retry: ELECTION_TIMEOUT,
         snapshot_window: 1 << 20,
         mutant: None,
@@ -134,24 +134,24 @@ fn a_follower_that_stalls_while_catching_up_keeps_its_entries_up_to_the_limit() 
     leader.wait();
     assert!(leader.retains_log_after(2 * SNAPSHOT_ENTRIES));
 
-    assert!(!leader.retains_log_after(HELD_COMMANDS));
+    assert!(!leader.retains_log_after(RETAINED_COMMANDS));
     assert_eq!(leader.replica.raft.evicted_bytes(), 0);
 }
 
 #[test]
-fn no_entries_are_kept_for_a_follower_that_was_not_catching_up() {
+fn no_entries_are_retained_for_a_follower_that_was_not_catching_up() {
     let mut leader = Leader::new();
     leader.wait();
     assert!(!leader.retains_log_after(2 * SNAPSHOT_ENTRIES));
 }
 
 #[test]
-fn the_log_is_kept_up_to_the_limit_while_a_snapshot_is_prepared() {
+fn the_log_is_retained_up_to_the_limit_while_a_snapshot_is_prepared() {
     let mut leader = Leader::new();
     leader.wait();
     leader.replica.is_lending = true;
-    assert!(leader.retains_log_after(HELD_COMMANDS / 2));
-    assert!(!leader.retains_log_after(HELD_COMMANDS));
+    assert!(leader.retains_log_after(RETAINED_COMMANDS / 2));
+    assert!(!leader.retains_log_after(RETAINED_COMMANDS));
 }
 
 #[test]
@@ -161,9 +161,9 @@ fn a_slow_preparation_keeps_a_limited_log_and_its_retry_succeeds() {
     leader.retains_log_after(SNAPSHOT_ENTRIES);
     let prepare = |leader: &mut Leader| {
         let mut file = leader.replica.snapshot.clone().unwrap();
-        file.bytes = 2 * HELD_COMMANDS * COMMAND_BYTES as u64;
+        file.bytes = 2 * RETAINED_COMMANDS * COMMAND_BYTES as u64;
         leader.replica.is_lending = true;
-        leader.retains_log_after(2 * HELD_COMMANDS);
+        leader.retains_log_after(2 * RETAINED_COMMANDS);
         leader.replica.handle_whole_snapshot(leader.now, file);
     };
 
@@ -196,7 +196,7 @@ fn a_stalled_transfer_keeps_its_snapshot_and_log_up_to_the_limit() {
     assert!(leader.replica.raft.first_retained() <= index + 1);
     assert_eq!(leader.oldest_snapshot, index);
 
-    leader.retains_log_after(HELD_COMMANDS);
+    leader.retains_log_after(RETAINED_COMMANDS);
     assert!(leader.replica.raft.first_retained() > index + 1);
     assert!(leader.oldest_snapshot > index);
     assert!(leader.replica.lent.is_none());

@@ -28,7 +28,7 @@ impl StateMachine for Journal {
     fn apply(&mut self, command: Command<'_>) -> Bytes {
         self.0.push(command.payload.clone());
         match &command.payload[..] {
-            b"large" => vec![7; holdfast_replica::MAX_KEPT_OUTCOME + 1].into(),
+            b"large" => vec![7; holdfast_replica::MAX_CACHED_OUTCOME + 1].into(),
             _ => format!("{}", self.0.len()).into(),
         }
     }

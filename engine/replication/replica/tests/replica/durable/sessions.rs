@@ -28,10 +28,10 @@ fn apply(
         index,
         payload: envelope.encode(),
     };
-    let Applied::Here(told, outcome) = state.apply(&entry) else {
+    let Applied::Here(reported, outcome) = state.apply(&entry) else {
         panic!("a request");
     };
-    assert_eq!(told, request);
+    assert_eq!(reported, request);
     outcome
 }
 
@@ -53,7 +53,7 @@ fn duplicate(text: &'static str) -> Outcome {
 
 /// Everything that can become of a command, with a snapshot before each step or without.
 #[test]
-fn a_command_is_applied_once_and_its_retries_are_told() {
+fn a_command_is_applied_once_and_its_retries_get_the_outcome() {
     for with_snapshots in [false, true] {
         let mut state = State::new(Journal::default());
         let steps = [

@@ -33,15 +33,15 @@ fn snapshot_path(disk: &CrashDisk) -> PathBuf {
 }
 
 #[test]
-fn a_damaged_snapshot_is_an_error_that_names_it() {
+fn a_corrupt_snapshot_is_an_error_that_names_it() {
     let mut disk = CrashDisk::default();
     let (_, file, _) = with_snapshot(&mut disk);
     disk.kill();
     let path = snapshot_path(&disk);
     let name = path.file_name().unwrap().to_str().unwrap();
-    let check = |mut disk: CrashDisk, what: String| match open(&mut disk).unwrap_err() {
-        StoreError::Snapshot { file, .. } => assert_eq!(file, name, "{what}"),
-        error => panic!("{what}: {error}"),
+    let check = |mut disk: CrashDisk, label: String| match open(&mut disk).unwrap_err() {
+        StoreError::Snapshot { file, .. } => assert_eq!(file, name, "{label}"),
+        error => panic!("{label}: {error}"),
     };
     for at in (0..file.bytes as usize).step_by(3) {
         let mut disk = disk.clone();
@@ -56,7 +56,7 @@ fn a_damaged_snapshot_is_an_error_that_names_it() {
 }
 
 #[test]
-fn a_snapshot_under_another_name_is_refused() {
+fn a_snapshot_under_another_name_is_rejected() {
     let mut disk = CrashDisk::default();
     with_snapshot(&mut disk);
     disk.kill();
@@ -100,8 +100,12 @@ fn large() -> (CrashDisk, SnapshotFile, State<Journal>) {
 }
 
 /// Reads a snapshot in pieces, as a leader does.
-fn pieces(a: &mut Store<Journal>, disk: &mut CrashDisk, file: &SnapshotFile) -> Vec<(u64, Bytes)> {
-    let mut pieces = Vec::new();
+fn read_chunks(
+    a: &mut Store<Journal>,
+    disk: &mut CrashDisk,
+    file: &SnapshotFile,
+) -> Vec<(u64, Bytes)> {
+    let mut chunks = Vec::new();
     let mut next = 0;
     while next < file.bytes {
         let command = StoreCommand::ReadChunk {
@@ -115,9 +119,9 @@ fn pieces(a: &mut Store<Journal>, disk: &mut CrashDisk, file: &SnapshotFile) -> 
         };
         assert!(!bytes.is_empty() && bytes.len() <= 64);
         next = offset + bytes.len() as u64;
-        pieces.push((*offset, bytes.clone()));
+        chunks.push((*offset, bytes.clone()));
     }
-    pieces
+    chunks
 }
 
 /// Hands over a piece; how much is there then, and the state when it is complete.
@@ -143,29 +147,29 @@ fn receive(
 }
 
 #[test]
-fn a_snapshot_travels_in_pieces() {
+fn a_snapshot_travels_in_chunks() {
     let (mut disk_a, mut disk_b) = (CrashDisk::default(), CrashDisk::default());
     let (mut a, file, state) = with_snapshot(&mut disk_a);
-    let pieces = pieces(&mut a, &mut disk_a, &file);
-    assert!(pieces.len() > 5);
+    let chunks = read_chunks(&mut a, &mut disk_a, &file);
+    assert!(chunks.len() > 5);
     let (mut b, _): Opened = open(&mut disk_b).unwrap();
     // What comes early is kept, what comes twice is not taken twice, and the answer says what is wanted.
-    let end = |piece: &(u64, Bytes)| piece.0 + piece.1.len() as u64;
+    let end = |chunk: &(u64, Bytes)| chunk.0 + chunk.1.len() as u64;
     for _ in 0..2 {
-        assert_eq!(receive(&mut b, &mut disk_b, &file, pieces[2].clone()).0, 0);
+        assert_eq!(receive(&mut b, &mut disk_b, &file, chunks[2].clone()).0, 0);
     }
-    let first = receive(&mut b, &mut disk_b, &file, pieces[0].clone()).0;
-    assert_eq!(first, end(&pieces[0]));
-    let second = receive(&mut b, &mut disk_b, &file, pieces[1].clone()).0;
-    assert_eq!(second, end(&pieces[2]), "the third is there already");
+    let first = receive(&mut b, &mut disk_b, &file, chunks[0].clone()).0;
+    assert_eq!(first, end(&chunks[0]));
+    let second = receive(&mut b, &mut disk_b, &file, chunks[1].clone()).0;
+    assert_eq!(second, end(&chunks[2]), "the third is there already");
     let mut complete = None;
-    for piece in &pieces[3..] {
-        let end = end(piece);
-        let (received, state) = receive(&mut b, &mut disk_b, &file, piece.clone());
+    for chunk in &chunks[3..] {
+        let end = end(chunk);
+        let (received, state) = receive(&mut b, &mut disk_b, &file, chunk.clone());
         assert_eq!(received, end);
         complete = state;
         if complete.is_none() {
-            let again = receive(&mut b, &mut disk_b, &file, piece.clone());
+            let again = receive(&mut b, &mut disk_b, &file, chunk.clone());
             assert_eq!(again.0, end);
         }
     }
@@ -178,23 +182,23 @@ fn a_snapshot_travels_in_pieces() {
 }
 
 #[test]
-fn a_snapshot_damaged_on_its_way_is_received_again() {
+fn a_snapshot_corrupt_on_its_way_is_received_again() {
     let (mut disk_a, mut disk_b) = (CrashDisk::default(), CrashDisk::default());
     let (mut a, file, state) = with_snapshot(&mut disk_a);
-    let pieces = pieces(&mut a, &mut disk_a, &file);
+    let chunks = read_chunks(&mut a, &mut disk_a, &file);
     let (mut b, _) = open(&mut disk_b).unwrap();
-    for (number, (offset, bytes)) in pieces.iter().enumerate() {
+    for (number, (offset, bytes)) in chunks.iter().enumerate() {
         let mut bytes = bytes.to_vec();
         if number == 3 {
             bytes[5] ^= 1;
         }
         let (received, complete) = receive(&mut b, &mut disk_b, &file, (*offset, bytes.into()));
         assert!(complete.is_none());
-        assert_eq!(received == 0, number + 1 == pieces.len());
+        assert_eq!(received == 0, number + 1 == chunks.len());
     }
-    let states = pieces
+    let states = chunks
         .into_iter()
-        .map(|piece| receive(&mut b, &mut disk_b, &file, piece).1);
+        .map(|chunk| receive(&mut b, &mut disk_b, &file, chunk).1);
     let last = states.last().flatten().expect("whole this time");
     assert_eq!(last.digest(), state.digest());
 }
@@ -207,21 +211,21 @@ fn with_machine(
 ) -> (SnapshotFile, Vec<(u64, Bytes)>) {
     let meta = u32::from_le_bytes(own[16..20].try_into().unwrap()) as usize;
     let state = 20 + meta + 16;
-    let mut whole = own[..20 + meta].to_vec();
-    whole.extend(file.meta.index.to_le_bytes());
-    whole.extend((machine.len() as u64).to_le_bytes());
-    whole.extend(machine);
-    whole.extend(&own[state..own.len() - 4]);
-    let checksum = crc32c::crc32c(&whole);
-    whole.extend(checksum.to_le_bytes());
+    let mut combined = own[..20 + meta].to_vec();
+    combined.extend(file.meta.index.to_le_bytes());
+    combined.extend((machine.len() as u64).to_le_bytes());
+    combined.extend(machine);
+    combined.extend(&own[state..own.len() - 4]);
+    let checksum = crc32c::crc32c(&combined);
+    combined.extend(checksum.to_le_bytes());
     let file = SnapshotFile {
-        bytes: whole.len() as u64,
+        bytes: combined.len() as u64,
         checksum,
         ..file.clone()
     };
-    let pieces = whole.chunks(64).zip(0..);
-    let pieces = pieces.map(|(piece, number)| (number * 64, Bytes::copy_from_slice(piece)));
-    (file, pieces.collect())
+    let chunks = combined.chunks(64).zip(0..);
+    let chunks = chunks.map(|(chunk, number)| (number * 64, Bytes::copy_from_slice(chunk)));
+    (file, chunks.collect())
 }
 
 /// The receiver dies after every piece in turn; what it then has is synced, or is not taken for more than it is.
@@ -229,26 +233,26 @@ fn with_machine(
 fn a_snapshot_goes_on_where_a_dead_receiver_left_off() {
     let (mut disk_a, file, state) = large();
     let mut a = open(&mut disk_a).unwrap().0;
-    let plain = pieces(&mut a, &mut disk_a, &file);
+    let plain = read_chunks(&mut a, &mut disk_a, &file);
     let own = disk_a.bytes(&snapshot_path(&disk_a));
     let machine: Vec<u8> = (0..5_000_u32).flat_map(u32::to_le_bytes).collect();
-    let (whole, pieces) = with_machine(&own, &file, &machine);
-    for (file, pieces, machine) in [(file, plain, None), (whole, pieces, Some(machine))] {
-        assert!(pieces.len() > 70, "{}", pieces.len());
+    let (full_file, chunks) = with_machine(&own, &file, &machine);
+    for (file, chunks, machine) in [(file, plain, None), (full_file, chunks, Some(machine))] {
+        assert!(chunks.len() > 70, "{}", chunks.len());
         let mut resumed = 0;
-        for died_after in 0..pieces.len() - 1 {
+        for died_after in 0..chunks.len() - 1 {
             let mut disk = CrashDisk::default();
             let (mut b, _) = open(&mut disk).unwrap();
-            for piece in &pieces[..=died_after] {
-                receive(&mut b, &mut disk, &file, piece.clone());
+            for chunk in &chunks[..=died_after] {
+                receive(&mut b, &mut disk, &file, chunk.clone());
             }
             disk.power_cut(Cut::Random, &mut Rng(died_after as u64));
             let (mut b, _) = open(&mut disk).unwrap();
-            let (received, _) = receive(&mut b, &mut disk, &file, pieces[0].clone());
+            let (received, _) = receive(&mut b, &mut disk, &file, chunks[0].clone());
             resumed += u32::from(received > 64);
-            let left = pieces.iter();
+            let left = chunks.iter();
             let left = left.filter(|(offset, bytes)| offset + bytes.len() as u64 > received);
-            let last = left.map(|piece| receive(&mut b, &mut disk, &file, piece.clone()).1);
+            let last = left.map(|chunk| receive(&mut b, &mut disk, &file, chunk.clone()).1);
             let complete = last.last().flatten().expect("all of it is there");
             assert_eq!(complete.digest(), state.digest(), "died after {died_after}");
             let names = disk.list(directory()).unwrap();
@@ -257,9 +261,9 @@ fn a_snapshot_goes_on_where_a_dead_receiver_left_off() {
                 "{names:?}"
             );
             disk.power_cut(Cut::LoseAll, &mut Rng(1));
-            let kept = names.iter().find(|name| name.starts_with("machine-"));
-            let kept = kept.map(|name| disk.bytes(&directory().join(name)));
-            assert!(kept == machine, "died after {died_after}");
+            let stored = names.iter().find(|name| name.starts_with("machine-"));
+            let stored = stored.map(|name| disk.bytes(&directory().join(name)));
+            assert!(stored == machine, "died after {died_after}");
             let recovered = open(&mut disk).unwrap().1;
             assert_eq!(recovered.state.digest(), state.digest());
             let is_whole = recovered.snapshot.expect("it was received").is_whole;
@@ -271,21 +275,21 @@ fn a_snapshot_goes_on_where_a_dead_receiver_left_off() {
 
 /// A byte of the disk machine's file that changed on its way is noticed, too.
 #[test]
-fn a_damaged_file_of_the_disk_machine_is_received_again() {
+fn a_corrupt_file_of_the_disk_machine_is_received_again() {
     let (disk_a, file, state) = large();
     let own = disk_a.bytes(&snapshot_path(&disk_a));
-    let (file, mut pieces) = with_machine(&own, &file, &[7; 1_000]);
+    let (file, mut chunks) = with_machine(&own, &file, &[7; 1_000]);
     let mut disk = CrashDisk::default();
     let (mut b, _) = open(&mut disk).unwrap();
-    let good = pieces[5].1.clone();
-    pieces[5].1 = vec![9; 64].into();
-    let all = pieces.clone().into_iter();
-    let last = all.map(|piece| receive(&mut b, &mut disk, &file, piece));
+    let good = chunks[5].1.clone();
+    chunks[5].1 = vec![9; 64].into();
+    let all = chunks.clone().into_iter();
+    let last = all.map(|chunk| receive(&mut b, &mut disk, &file, chunk));
     let last = last.last().unwrap();
     assert!(last.0 == 0 && last.1.is_none(), "it begins anew");
-    pieces[5].1 = good;
-    let all = pieces.into_iter();
-    let states = all.map(|piece| receive(&mut b, &mut disk, &file, piece).1);
+    chunks[5].1 = good;
+    let all = chunks.into_iter();
+    let states = all.map(|chunk| receive(&mut b, &mut disk, &file, chunk).1);
     let complete = states.last().flatten().expect("whole this time");
     assert_eq!(complete.digest(), state.digest());
 }
@@ -311,12 +315,12 @@ impl SharedFiles for OwnFile {
 fn what_the_disk_machine_has_already_is_not_sent() {
     let (disk_a, file, state) = large();
     let machine: Vec<u8> = (0..5_000_u32).flat_map(u32::to_le_bytes).collect();
-    let (file, pieces) = with_machine(&disk_a.bytes(&snapshot_path(&disk_a)), &file, &machine);
-    for is_damaged in [false, true] {
+    let (file, chunks) = with_machine(&disk_a.bytes(&snapshot_path(&disk_a)), &file, &machine);
+    for is_corrupt in [false, true] {
         let mut disk = CrashDisk::default();
         let known = 1_000..19_000;
         let mut own = machine[known.clone()].to_vec();
-        own[9_000] ^= u8::from(is_damaged);
+        own[9_000] ^= u8::from(is_corrupt);
         disk.put_file(&directory().join("own"), own);
         let known = known.start as u64..known.end as u64;
         let mut b = open(&mut disk)
@@ -326,16 +330,16 @@ fn what_the_disk_machine_has_already_is_not_sent() {
         let (mut sent, mut received) = (0, 0);
         let complete = loop {
             let is_next = |(offset, bytes): &&(u64, Bytes)| offset + bytes.len() as u64 > received;
-            let piece = pieces.iter().find(is_next).expect("it is not complete");
-            sent += piece.1.len() as u64;
+            let chunk = chunks.iter().find(is_next).expect("it is not complete");
+            sent += chunk.1.len() as u64;
             let state;
-            (received, state) = receive(&mut b, &mut disk, &file, piece.clone());
+            (received, state) = receive(&mut b, &mut disk, &file, chunk.clone());
             if let Some(state) = state {
                 break state;
             }
         };
         assert_eq!(complete.digest(), state.digest());
-        match is_damaged {
+        match is_corrupt {
             false => assert!(sent < file.bytes - 17_000, "{sent}"),
             true => assert!(sent > file.bytes, "all of it is sent after that"),
         }
@@ -352,7 +356,7 @@ fn a_snapshot_that_is_being_sent_outlives_the_next_one() {
         other => panic!("{other:?}"),
     };
     store(&mut a, &mut disk, compact(21, old.meta.index)).unwrap();
-    assert!(!pieces(&mut a, &mut disk, &old).is_empty());
+    assert!(!read_chunks(&mut a, &mut disk, &old).is_empty());
     store(&mut a, &mut disk, compact(21, file.meta.index)).unwrap();
     let gone = StoreCommand::ReadChunk {
         to: 2,
@@ -367,7 +371,7 @@ fn a_snapshot_that_is_being_sent_outlives_the_next_one() {
 }
 
 #[test]
-fn a_snapshot_that_is_gone_is_told() {
+fn a_snapshot_that_is_gone_is_reported() {
     let mut disk = CrashDisk::default();
     let (mut a, mut file, _) = with_snapshot(&mut disk);
     file.meta.index += 1;
@@ -396,8 +400,8 @@ fn an_installed_snapshot_replaces_the_log_at_the_next_start_at_last() {
             // Entries of another term, which lost.
             store(&mut b, &mut disk, persist(entries(0, 1..=30))).unwrap();
         }
-        let whole = (0, Bytes::from(bytes));
-        assert!(receive(&mut b, &mut disk, &file, whole).1.is_some());
+        let chunk = (0, Bytes::from(bytes));
+        assert!(receive(&mut b, &mut disk, &file, chunk).1.is_some());
         disk.dies_at = Some(disk.changes + step);
         let install = StoreCommand::Persist {
             id: 2,
@@ -410,8 +414,8 @@ fn an_installed_snapshot_replaces_the_log_at_the_next_start_at_last() {
         let (_, recovered) = open(&mut disk).unwrap();
         assert_eq!(recovered.state.digest(), state.digest());
         let all = entries(1, 21..=22);
-        let kept = recovered.entries.len();
-        assert_eq!(recovered.entries, all[..kept], "none of the old ones");
-        assert!(kept == 2 || !is_done);
+        let retained = recovered.entries.len();
+        assert_eq!(recovered.entries, all[..retained], "none of the old ones");
+        assert!(retained == 2 || !is_done);
     }
 }

@@ -66,7 +66,7 @@ fn what_is_synced_comes_back() {
 }
 
 #[test]
-fn a_torn_tail_is_cut_and_told_and_the_log_goes_on() {
+fn a_torn_tail_is_cut_and_reported_and_the_log_goes_on() {
     let mut torn = 0;
     for seed in 0..200 {
         let mut disk = CrashDisk::default();
@@ -125,10 +125,10 @@ fn a_start_goes_on_from_the_snapshot() {
 }
 
 /// Lives through `run` again and again, with a crash and a power cut at each change of the disk in turn until it takes
-/// more than `least` of them to get to the end; what was acknowledged must be there each time.
+/// more than `min_steps` of them to get to the end; what was acknowledged must be there each time.
 fn crash_anywhere(
     all: &[Entry],
-    least: u64,
+    min_steps: u64,
     run: impl Fn(&mut CrashDisk, &mut usize) -> Result<(), StoreError>,
 ) {
     for step in 1.. {
@@ -142,7 +142,7 @@ fn crash_anywhere(
         let (_, recovered) = open(&mut disk).unwrap_or_else(|error| panic!("step {step}: {error}"));
         check(&recovered, all, acknowledged);
         if is_done {
-            assert!(step > least, "{step}");
+            assert!(step > min_steps, "{step}");
             return;
         }
     }
@@ -171,7 +171,7 @@ fn a_crash_anywhere_loses_nothing_that_was_acknowledged() {
 /// Term, vote and commit index are synced before the entries that are written with them, and unsynced bytes may survive
 /// in any order: whatever the crash leaves, a start must not take the missing rest of a write for damage.
 #[test]
-fn a_crash_between_term_and_entries_is_no_damage() {
+fn a_crash_between_term_and_entries_is_no_corruption() {
     let all = entries(1, 1..=40);
     let run = |disk: &mut CrashDisk, acknowledged: &mut usize| -> Result<(), StoreError> {
         let (mut a, _) = open(disk)?;
@@ -197,7 +197,7 @@ fn a_crash_between_term_and_entries_is_no_damage() {
 }
 
 #[test]
-fn a_log_whose_beginning_no_snapshot_covers_is_refused() {
+fn a_log_whose_beginning_no_snapshot_covers_is_rejected() {
     let mut disk = CrashDisk::default();
     let (mut a, _) = open(&mut disk).unwrap();
     let all = entries(1, 1..=60);
@@ -216,7 +216,7 @@ fn a_log_whose_beginning_no_snapshot_covers_is_refused() {
 }
 
 #[test]
-fn files_of_other_nodes_and_groups_are_refused() {
+fn files_of_other_nodes_and_groups_are_rejected() {
     let mut disk = CrashDisk::default();
     let (mut a, _) = open(&mut disk).unwrap();
     let all = entries(1, 1..=3);
@@ -239,7 +239,7 @@ fn files_of_other_nodes_and_groups_are_refused() {
 }
 
 #[test]
-fn a_log_without_its_vote_is_refused() {
+fn a_log_without_its_vote_is_rejected() {
     let mut disk = CrashDisk::default();
     let (mut a, _) = open(&mut disk).unwrap();
     store(&mut a, &mut disk, persist(entries(1, 1..=3))).unwrap();
@@ -255,7 +255,7 @@ fn a_log_without_its_vote_is_refused() {
 }
 
 #[test]
-fn a_vote_without_its_log_is_refused() {
+fn a_vote_without_its_log_is_rejected() {
     let mut disk = CrashDisk::default();
     let (mut a, _) = open(&mut disk).unwrap();
     let command = StoreCommand::Persist {

@@ -22,16 +22,16 @@ fn order(first: Balance, second: Balance) -> Ordering {
     first.date.cmp(&second.date).then(by_sequence)
 }
 
-/// Returns the candidates for the first or the last balance. `wanted` is the order in which `new` replaces `known`.
+/// Returns the candidates for the first or the last balance. `ordering` is the order in which `new` replaces `known`.
 fn candidates(
     known: Option<Balance>,
     new: Option<Balance>,
-    wanted: Ordering,
+    ordering: Ordering,
 ) -> Vec<Option<Balance>> {
     match known.zip(new).map(|(known, new)| order(new, known)) {
         None => vec![known.or(new)],
         Some(Ordering::Equal) => vec![known, new],
-        Some(order) if order == wanted => vec![new],
+        Some(order) if order == ordering => vec![new],
         Some(_) => vec![known],
     }
 }
@@ -42,16 +42,16 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Finds the account of a statement, and stores it if it is new.
-    pub(super) fn open_account(&mut self, wanted: &AccountRef) -> Applied<Account> {
-        let mut account = self.directory()?.resolve(wanted)?;
+    pub(super) fn open_account(&mut self, account_ref: &AccountRef) -> Applied<Account> {
+        let mut account = self.directory()?.resolve(account_ref)?;
         self.store_account(&mut account)?;
         Ok(account)
     }
 
     /// Stores an account. If a participant has given it a new id, its balances move to the new ledger accounts.
     fn store_account(&mut self, account: &mut Account) -> Result<(), SqlError> {
-        if account.place != 0 {
-            let old = account::at(self.tables(), account.place)?;
+        if account.row_id != 0 {
+            let old = account::at(self.tables(), account.row_id)?;
             if old.id != account.id {
                 self.move_balances(&old, account)?;
             }
@@ -62,7 +62,7 @@ impl ApplyContext<'_, '_> {
     fn move_balances(&mut self, old: &Account, new: &mut Account) -> Result<(), SqlError> {
         let sql = "SELECT ifnull(sum(amount), 0) FROM bank_lines
                    WHERE account = ?1 AND is_booked AND state IN (0, 1)";
-        let suspense: i64 = self.tables().one(sql, [old.place], |row| row.get(0))?;
+        let suspense: i64 = self.tables().one(sql, [old.row_id], |row| row.get(0))?;
         let opening = old.booked_opening.map_or(0, |(_, amount)| amount);
         let balance = opening.saturating_add(old.totals.lines);
         let postings = [
@@ -73,7 +73,7 @@ impl ApplyContext<'_, '_> {
         ];
 
         let sql = "SELECT max(day) FROM bank_lines WHERE account = ?1 AND is_booked";
-        let last: Option<i64> = self.tables().one(sql, [old.place], |row| row.get(0))?;
+        let last: Option<i64> = self.tables().one(sql, [old.row_id], |row| row.get(0))?;
         let opened = old.booked_opening.map(|(date, _)| date);
         let Some(date) = last.map(date_of).or(opened) else {
             return Ok(());
@@ -131,8 +131,8 @@ impl ApplyContext<'_, '_> {
 
     pub(super) fn prepare(&mut self, accounts: &[AccountRef]) -> Applied<Vec<Imported>> {
         let mut opened = Vec::new();
-        for wanted in accounts {
-            opened.push(self.open_account(wanted)?);
+        for account_ref in accounts {
+            opened.push(self.open_account(account_ref)?);
         }
 
         for account in &opened {
@@ -218,19 +218,19 @@ impl ApplyContext<'_, '_> {
         let tables = self.tables();
         let earlier = account.sum(tables, i64::MIN, opening.date.number() - 1)?;
         let sql = "SELECT min(day) FROM bank_lines WHERE account = ?1 AND is_booked";
-        let first: Option<i64> = tables.one(sql, [account.place], |row| row.get(0))?;
+        let first: Option<i64> = tables.one(sql, [account.row_id], |row| row.get(0))?;
         let date = first.map_or(opening.date, |day| date_of(day).min(opening.date));
-        let wanted = (date, opening.amount.saturating_sub(earlier));
-        if account.booked_opening == Some(wanted) {
+        let desired = (date, opening.amount.saturating_sub(earlier));
+        if account.booked_opening == Some(desired) {
             return Ok(());
         }
 
-        let reversal = account.booked_opening.replace(wanted);
+        let reversal = account.booked_opening.replace(desired);
         let reversal = reversal.map(|(date, amount)| (date, -amount, "Superseded opening balance"));
         for (date, amount, text) in
             reversal
                 .into_iter()
-                .chain([(wanted.0, wanted.1, "Opening balance")])
+                .chain([(desired.0, desired.1, "Opening balance")])
         {
             let equity = format!("equity:opening-balances:{}", account.currency);
             let postings = [(account.ledger_account(), amount), (equity, -amount)];

@@ -46,14 +46,14 @@ impl ApplyContext<'_, '_> {
     /// Stores the batches of a file, and replaces the sums that earlier files have reported.
     pub(super) fn record_batches(
         &mut self,
-        wanted: &AccountRef,
+        account_ref: &AccountRef,
         file: i64,
         batches: Vec<FileBatch>,
     ) -> Applied<Vec<Imported>> {
-        let mut account = self.open_account(wanted)?;
+        let mut account = self.open_account(account_ref)?;
         self.change.concerns(format!("bank account {}", account.id));
         // A statement's sum must not confirm parts from an untrusted source.
-        if wanted.is_restricted && !account.owner.is_empty() {
+        if account_ref.is_restricted && !account.owner.is_empty() {
             return Ok(Vec::new());
         }
 
@@ -63,7 +63,7 @@ impl ApplyContext<'_, '_> {
             };
             let sql = "SELECT place, body FROM bank_lines INDEXED BY bank_lines_by_amount
                        WHERE account = ?1 AND amount = ?2 AND day = ?3 ORDER BY place";
-            let values = [account.place, amount, day];
+            let values = [account.row_id, amount, day];
             for mut sum in self.tables().all(sql, values, line::from_row)? {
                 if self.replace_by_parts(&mut account, &mut sum, &BTreeSet::new())? {
                     book_line(self.change, &mut account, &mut sum)?;
@@ -86,7 +86,7 @@ impl ApplyContext<'_, '_> {
         for position in batch.positions {
             let sql = "SELECT l.place, l.day, l.amount FROM bank_positions p JOIN bank_lines l ON l.place = p.line
                        WHERE p.file = ?1 AND p.position = ?2 AND l.account = ?3";
-            let values = params![file, position, account.place];
+            let values = params![file, position, account.row_id];
             let Some(part) = self.tables().first(sql, values, |row| row.try_into())? else {
                 return Ok(None);
             };
@@ -103,7 +103,7 @@ impl ApplyContext<'_, '_> {
             sum_formats: 0,
         };
         let sql = "INSERT OR IGNORE INTO bank_batches VALUES (?1, ?2, ?3, ?4, ?5)";
-        let values = params![id, account.place, day, amount, json(&batch)];
+        let values = params![id, account.row_id, day, amount, json(&batch)];
         self.change.execute(sql, values)?;
         Ok(Some((day, amount)))
     }

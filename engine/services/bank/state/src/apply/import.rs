@@ -16,7 +16,7 @@ use xxhash_rust::xxh3::xxh3_128;
 
 /// A stored line that no position of the file stands for yet.
 struct Candidate {
-    place: i64,
+    row_id: i64,
     reports: Vec<Features>,
 }
 
@@ -40,13 +40,13 @@ struct Incoming {
 impl ApplyContext<'_, '_> {
     pub(super) fn import(
         &mut self,
-        wanted: &AccountRef,
+        account_ref: &AccountRef,
         mut file: i64,
         lines: Vec<(u32, Report)>,
         balances: &[[Option<Balance>; 2]],
     ) -> Applied<Vec<Imported>> {
-        let mut account = self.open_account(wanted)?;
-        let is_restricted = wanted.is_restricted && !account.owner.is_empty();
+        let mut account = self.open_account(account_ref)?;
+        let is_restricted = account_ref.is_restricted && !account.owner.is_empty();
         let mut pairings = self.pair(&account, file, &lines)?;
         if planted!(self.mutant, LineAgain) {
             file = self.change.index().cast_signed();
@@ -60,8 +60,8 @@ impl ApplyContext<'_, '_> {
             report.is_provisional |= is_restricted;
             let position = (!matches!(pairing, Some(Pairing::Recorded(_)))).then_some(position);
             let mut line = match pairing {
-                Some(Pairing::Recorded(place) | Pairing::Same(place)) => {
-                    self.confirm(&account, place, report)?
+                Some(Pairing::Recorded(row_id) | Pairing::Same(row_id)) => {
+                    self.confirm(&account, row_id, report)?
                 }
                 Some(Pairing::Doubtful(_)) | None => {
                     let id = self.next_id(&account, &report, &mut counts)?;
@@ -112,16 +112,16 @@ impl ApplyContext<'_, '_> {
             }
 
             let features = Vec::from_iter(reports.into_iter().map(Features::of));
-            for wanted in [Likeness::Identical, Likeness::Similar, Likeness::Doubtful] {
+            for level in [Likeness::Identical, Likeness::Similar, Likeness::Doubtful] {
                 for (index, features) in indexes.iter().zip(&features) {
                     if pairings[*index].is_some() {
                         continue;
                     }
-                    let fits = |known: &Candidate| features.compare_with(&known.reports) == wanted;
+                    let fits = |known: &Candidate| features.compare_with(&known.reports) == level;
                     let found = candidates.iter().position(fits);
-                    pairings[*index] = found.map(|found| match candidates.remove(found).place {
-                        place if wanted == Likeness::Doubtful => Pairing::Doubtful(place),
-                        place => Pairing::Same(place),
+                    pairings[*index] = found.map(|found| match candidates.remove(found).row_id {
+                        row_id if level == Likeness::Doubtful => Pairing::Doubtful(row_id),
+                        row_id => Pairing::Same(row_id),
                     });
                 }
             }
@@ -143,7 +143,7 @@ impl ApplyContext<'_, '_> {
                      AND NOT EXISTS (SELECT 1 FROM bank_positions p WHERE p.file = ?6 AND p.line = l.place)
                    ORDER BY day NOT BETWEEN ?3 AND ?4, place";
         let values = params![
-            account.place,
+            account.row_id,
             reports[0].line.amount,
             days.clone().min(),
             days.max(),
@@ -154,7 +154,7 @@ impl ApplyContext<'_, '_> {
         self.tables().all(sql, values, |row| {
             let row = line::from_row(row)?;
             Ok(Candidate {
-                place: row.place,
+                row_id: row.place,
                 reports: row.reports.iter().map(Features::of).collect(),
             })
         })
@@ -173,13 +173,13 @@ impl ApplyContext<'_, '_> {
             Entry::Occupied(count) => count.into_mut(),
             Entry::Vacant(count) => {
                 let sql = "SELECT count(*) FROM bank_lines WHERE account = ?1 AND amount = ?2 AND day = ?3";
-                let values = [account.place, amount, day];
+                let values = [account.row_id, amount, day];
                 count.insert(self.tables().one(sql, values, |row| row.get(0))?)
             }
         };
         loop {
             *count += 1;
-            let hash = xxh3_128(format!("{} {day} {amount} {count}", account.place).as_bytes());
+            let hash = xxh3_128(format!("{} {day} {amount} {count}", account.row_id).as_bytes());
             let id = format!("{:04X}{:020X}", day.max(0), hash >> 48);
             // A statement may have moved an earlier line to another day.
             let sql = "SELECT 1 FROM bank_lines WHERE id = ?1";
@@ -193,10 +193,10 @@ impl ApplyContext<'_, '_> {
     fn confirm(
         &mut self,
         account: &Account,
-        place: i64,
+        row_id: i64,
         report: Report,
     ) -> Result<Incoming, SqlError> {
-        let mut row = line::row(self.tables(), place)?;
+        let mut row = line::row(self.tables(), row_id)?;
         let rank = |report: &Report| (!report.is_provisional, !report.is_restricted);
         let is_better = rank(&report) > rank(&row.reports[0]);
         let is_new_format = row.reports.iter().all(|old| old.format != report.format);
@@ -231,8 +231,8 @@ impl ApplyContext<'_, '_> {
     ) -> Result<Incoming, SqlError> {
         let original = if self.take_over(account, &mut row)? {
             None
-        } else if let Some(Pairing::Doubtful(place)) = pairing {
-            Some(format!("line {}", line::row(self.tables(), place)?.id))
+        } else if let Some(Pairing::Doubtful(row_id)) = pairing {
+            Some(format!("line {}", line::row(self.tables(), row_id)?.id))
         } else {
             may_predate_book(account, &row.reports[0])
                 .then(|| "a line that was imported before the upgrade".to_owned())
@@ -292,7 +292,7 @@ impl ApplyContext<'_, '_> {
         let loaded = BTreeSet::from_iter(incoming.iter().map(|line| line.row.place));
         // A reversal looks for its original in the tables, so it is a run of its own.
         let is_plain = |line: &Incoming| line.row.line().returned.is_none();
-        for run in incoming.chunk_by_mut(|one, next| is_plain(one) && is_plain(next)) {
+        for run in incoming.chunk_by_mut(|current, next| is_plain(current) && is_plain(next)) {
             let unmatched = run.iter_mut().filter(|line| line.needs_matching);
             self.match_rows(account, unmatched.map(|line| &mut line.row).collect())?;
 

@@ -23,8 +23,8 @@ const MAX_REMATCHED: i64 = 200;
 
 /// Counts the details that a reversal shares with an earlier line, besides the amount.
 fn agreement(reversal: &Line, original: &Line) -> usize {
-    let is_same = |one: Option<&String>, other: Option<&String>, key: fn(&str) -> String| {
-        one.zip(other).map(|(one, other)| key(one) == key(other))
+    let is_same = |left: Option<&String>, other: Option<&String>, key: fn(&str) -> String| {
+        left.zip(other).map(|(left, other)| key(left) == key(other))
     };
     let end_to_end = is_same(
         reversal.end_to_end.first(),
@@ -293,7 +293,7 @@ impl ApplyContext<'_, '_> {
             for state in [State::Contradictory, State::Unmatched] {
                 let sql = "SELECT place, body FROM bank_lines INDEXED BY bank_lines_by_state
                            WHERE state = ?1 AND account = ?2 ORDER BY place DESC LIMIT ?3";
-                let values = [state as i64, account.place, MAX_REMATCHED];
+                let values = [state as i64, account.row_id, MAX_REMATCHED];
                 rows.extend(self.tables().all(sql, values, line::from_row)?);
             }
             rows.retain(|row| !row.is_manual);

@@ -111,7 +111,7 @@ fn opening(steps: &[Step]) -> Result<Option<i128>, Mismatch> {
     if openings.is_empty() {
         let mut common: Option<BTreeSet<i128>> = None;
         let mut sum = 0;
-        for day in sorted.chunk_by(|one, next| one.date == next.date) {
+        for day in sorted.chunk_by(|step, next| step.date == next.date) {
             if day.iter().any(|step| step.balance.is_some()) {
                 let own = possible_openings(day).into_iter().map(|start| start - sum);
                 let own =

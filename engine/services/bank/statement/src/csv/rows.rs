@@ -50,7 +50,7 @@ impl<'a> Reader<'a> {
             ));
         };
         for column in amounts.iter().chain([&date]) {
-            table.refuse_twin(column.index)?;
+            table.reject_duplicate(column.index)?;
         }
         let numeric = [Role::Balance, Role::Fee, Role::Net].map(|role| columns.all(role));
         let numeric = amounts.iter().copied().chain(numeric.into_iter().flatten());
@@ -107,8 +107,8 @@ impl<'a> Reader<'a> {
         let is_negative = |row: &&Record| {
             let figure = row.get(amount.index).and_then(Figure::parse);
             figure
-                .and_then(|it| it.value(Some(Mark::Point)))
-                .is_some_and(|it| it < Number::ZERO)
+                .and_then(|number| number.value(Some(Mark::Point)))
+                .is_some_and(|number| number < Number::ZERO)
         };
         let has_signs = rows.iter().any(is_negative);
         let role = |index| self.columns.at(index).map(|column| column.role);
@@ -116,27 +116,27 @@ impl<'a> Reader<'a> {
         indexes.sort_by_key(|index| role(*index) != Some(Role::Type));
         let mut doubt = None;
         for index in indexes {
-            let said = |row: &Record| direction(row.cells.get(index)?);
-            let says = |wanted| {
+            let direction_of = |row: &Record| direction(row.cells.get(index)?);
+            let rows_with = |expected| {
                 rows.iter()
                     .copied()
-                    .filter(move |row| said(row) == Some(wanted))
+                    .filter(move |row| direction_of(row) == Some(expected))
             };
             let (Some(first), None | Some(Role::Type | Role::Text | Role::Status)) =
-                (says(Direction::Out).next(), role(index))
+                (rows_with(Direction::Out).next(), role(index))
             else {
                 continue;
             };
-            let is_complete = rows.iter().all(|row| said(row).is_some());
-            let has_both = says(Direction::In).next().is_some();
-            let has_words = says(Direction::Out).any(|row| key(&row.cells[index]).len() > 2);
+            let is_complete = rows.iter().all(|row| direction_of(row).is_some());
+            let has_both = rows_with(Direction::In).next().is_some();
+            let has_words = rows_with(Direction::Out).any(|row| key(&row.cells[index]).len() > 2);
             if has_signs {
                 // The collector of a direct debit receives the money.
                 let is_method = |row: &Record| {
                     ["lastschrift", "directdebit"].contains(&key(&row.cells[index]).as_str())
                 };
                 let contradicts =
-                    says(Direction::Out).all(|row| !is_negative(&row) && !is_method(row));
+                    rows_with(Direction::Out).all(|row| !is_negative(&row) && !is_method(row));
                 doubt =
                     doubt.or((contradicts && has_words && is_complete).then_some((first, index)));
             } else if role(index) == Some(Role::Type)
@@ -280,14 +280,14 @@ impl<'a> Reader<'a> {
     }
 
     pub fn date_in(&self, row: &Record, column: &Column) -> Result<Date, SheetError> {
-        let wrong = |cause| self.table.error(row, column.index, cause);
+        let invalid = |cause| self.table.error(row, column.index, cause);
         let day = row
             .get(column.index)
             .and_then(|cell| Day::parse_in(cell, self.requested_order));
         let day =
-            day.ok_or_else(|| wrong("is not a valid date such as 2027-01-31 or 31.01.2027"))?;
+            day.ok_or_else(|| invalid("is not a valid date such as 2027-01-31 or 31.01.2027"))?;
         day.date(self.order).ok_or_else(|| {
-            wrong("may begin with the day or the month, and the other rows do not show which: set `dates`, or \
+            invalid("may begin with the day or the month, and the other rows do not show which: set `dates`, or \
              export a longer period")
         })
     }
@@ -311,18 +311,18 @@ impl<'a> Reader<'a> {
                 _ => found = Some((number, column, label)),
             }
         }
-        let wrong = |column: &Column| {
+        let invalid = |column: &Column| {
             self.table.error(
                 row,
                 column.index,
                 "is not a valid amount such as -1234.50 or 1.234,50 €",
             )
         };
-        let (number, column, label) = found.ok_or_else(|| wrong(self.amounts[0]))?;
+        let (number, column, label) = found.ok_or_else(|| invalid(self.amounts[0]))?;
         let in_cell = direction(&label);
         let named = of_sign(&label);
         if !label.is_empty() && in_cell.is_none() && named.is_none() {
-            return Err(wrong(column));
+            return Err(invalid(column));
         }
         let is_negated = match column.role {
             Role::Debit => !self.debits_are_signed,

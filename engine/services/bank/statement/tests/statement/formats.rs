@@ -63,10 +63,10 @@ fn camt_lines_keep_the_ids_that_payouts_stored() {
 #[test]
 #[allow(clippy::disallowed_methods, reason = "this test reads files")]
 fn public_samples_are_read_if_they_are_statements() {
-    let Some(folder) = holdfast_fixtures::public("iso20022/markets") else {
+    let Some(directory) = holdfast_fixtures::public("iso20022/markets") else {
         return;
     };
-    for entry in std::fs::read_dir(folder).expect("a folder") {
+    for entry in std::fs::read_dir(directory).expect("a folder") {
         let path = entry.expect("an entry").path();
         let bytes = std::fs::read(&path).expect("a file");
         let body = holdfast_iso20022::read(&bytes).map(|message| message.body);

@@ -51,7 +51,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 1_000, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_damaged_file_is_rejected_or_adds_up(
+    fn a_corrupt_file_is_rejected_or_adds_up(
         text in prop::sample::select(vec![formats::CAMT, formats::MT940, formats::BAI2, formats::OFX, tables::KBC]),
         edits in prop::collection::vec((any::<Index>(), 0..4_usize, "[0-9,/<>:;é\n-]{0,3}"), 1..4),
     ) {

@@ -7,7 +7,7 @@ use super::{
     invalid,
     json::{flavor, json_key},
     numbers::{numbers, quotient},
-    refuse,
+    reject_unsupported,
 };
 use crate::{
     Error, Result, Subtype, Type, Value,
@@ -88,7 +88,9 @@ impl<'a> Planner<'a> {
             over.condition.push(
                 arguments
                     .pop()
-                    .map_or(Err(wrong_count(name, 0)), |condition| self.truth(condition))?,
+                    .map_or(Err(wrong_count(name, 0)), |condition| {
+                        self.coerce_to_bool(condition)
+                    })?,
             );
         }
         if self.follows_clickhouse() {
@@ -163,7 +165,7 @@ impl<'a> Planner<'a> {
         };
         let has_own_order =
             name.starts_with("arg") || name.ends_with("_by") || name.starts_with("quantile");
-        refuse([(
+        reject_unsupported([(
             has_own_order && !over.order.is_empty(),
             &format!("{name} with ORDER BY"),
         )])?;
@@ -208,20 +210,20 @@ impl<'a> Planner<'a> {
                 self.regression(name, y, x, over)
             }
             ("bool_and" | "every" | "bool_or", 1) => {
-                let truth = self.truth(arguments.remove(0))?;
+                let condition = self.coerce_to_bool(arguments.remove(0))?;
                 self.folded(
                     if name == "bool_or" {
                         Fold::Max
                     } else {
                         Fold::Min
                     },
-                    truth,
+                    condition,
                     Type::Bool,
                     over,
                 )
             }
             ("min" | "max" | "any" | "any_value", 1) => {
-                refuse([
+                reject_unsupported([
                     (
                         name.starts_with("any") && !over.order.is_empty(),
                         "any_value with ORDER BY",
@@ -249,11 +251,11 @@ impl<'a> Planner<'a> {
                 })
             }
             ("corr" | "covar_pop" | "covar_samp", 2) => {
-                let (one, other) = (
+                let (first, other) = (
                     float(self, arguments.remove(0))?,
                     float(self, arguments.remove(0))?,
                 );
-                self.covariance(name, [one, other], fewer, over)
+                self.covariance(name, [first, other], fewer, over)
             }
             ("string_agg", 2) => {
                 let ty = if arguments[0].ty == Type::Bytes && !self.is_clickhouse() {
@@ -345,8 +347,8 @@ impl<'a> Planner<'a> {
         Ok(enclosed(["{", "}"], elements).refined(ty.subtype))
     }
 
-    /// Binds a sum. `whole` is the result type for integer arguments.
-    fn sum(&mut self, argument: Expr, whole: Type, over: &Over) -> Result<Expr> {
+    /// Binds a sum. `integer_type` is the result type for integer arguments.
+    fn sum(&mut self, argument: Expr, integer_type: Type, over: &Over) -> Result<Expr> {
         let argument = match argument.ty {
             Type::Interval => argument,
             Type::Bool if self.is_clickhouse() => argument.cast(Type::Int64),
@@ -358,7 +360,7 @@ impl<'a> Planner<'a> {
             Type::Decimal(_, scale) => Type::Decimal(Type::MAX_DIGITS, scale),
             Type::Interval => Type::Interval,
             ty if ty.is_float() => Type::Float64,
-            _ => whole,
+            _ => integer_type,
         };
         self.folded(Fold::Sum, argument, ty, over)
     }
@@ -373,7 +375,9 @@ impl<'a> Planner<'a> {
         }
         Ok(match digits {
             // An average is no larger than its values, which leaves more room for decimal places.
-            Some((whole, _)) if !sum.ty.is_float() => self.as_quotient(quotient(whole, sum, count)),
+            Some((integer_digits, _)) if !sum.ty.is_float() => {
+                self.as_quotient(quotient(integer_digits, sum, count))
+            }
             _ => self.arithmetic(Arithmetic::Divide, sum, count)?,
         })
     }
@@ -492,12 +496,12 @@ impl<'a> Planner<'a> {
     fn covariance(
         &mut self,
         name: &str,
-        [one, other]: [Expr; 2],
+        [this, other]: [Expr; 2],
         fewer: u8,
         over: &mut Over,
     ) -> Result<Expr> {
         let [sum, difference] = [Arithmetic::Add, Arithmetic::Subtract]
-            .map(|op| numbers(op, one.clone(), other.clone()));
+            .map(|op| numbers(op, this.clone(), other.clone()));
         over.condition.push(sum.clone().is_null().not());
         let mut variance = |of| self.folded(Fold::Variance(fewer), of, Type::Float64, over);
         let covariance = numbers(
@@ -513,7 +517,7 @@ impl<'a> Planner<'a> {
             Type::Float64,
             vec![numbers(
                 Arithmetic::Multiply,
-                variance(one)?,
+                variance(this)?,
                 variance(other)?,
             )],
         );
@@ -543,7 +547,7 @@ impl<'a> Planner<'a> {
             let is_unordered =
                 matches!(fold, Fold::Variance(_) | Fold::Joined(_)) && over.order.is_empty();
             let is_supported = is_simple || is_unordered && !self.is_clickhouse();
-            refuse([
+            reject_unsupported([
                 (!is_supported, "using this aggregate as a window function"),
                 (over.distinct, "DISTINCT in a window function"),
             ])?;
@@ -567,7 +571,7 @@ impl<'a> Planner<'a> {
             }
         }
         let is_outer = !used.is_empty() && used.is_disjoint(&own);
-        refuse([(
+        reject_unsupported([(
             is_outer,
             "an aggregate that references only outer query columns",
         )])?;

@@ -35,7 +35,7 @@ pub(super) fn typed(name: &str, ty: SqlType, arguments: Vec<Expr>) -> Expr {
 
 /// Encloses text in brackets.
 pub(super) fn enclosed([open, close]: [&str; 2], text: Expr) -> Expr {
-    let joined = |one, other| planned(":concatenation", Type::Text, vec![one, other]);
+    let joined = |this, other| planned(":concatenation", Type::Text, vec![this, other]);
     joined(joined(Expr::text(open), text), Expr::text(close))
 }
 

@@ -221,7 +221,7 @@ impl<'a> Planner<'a> {
                 let otherwise = arguments.remove(count - 1);
                 let branches = arguments
                     .chunks(2)
-                    .map(|branch| Ok((self.truth(branch[0].clone())?, branch[1].clone())))
+                    .map(|branch| Ok((self.coerce_to_bool(branch[0].clone())?, branch[1].clone())))
                     .collect::<Result<_>>()?;
                 self.case(branches, otherwise)
             }
@@ -329,7 +329,7 @@ impl<'a> Planner<'a> {
             {
                 let number = arguments.remove(0);
                 let ty = match narrowest(&number).digits() {
-                    Some((whole, _)) if count == 2 => Type::decimal(whole, 0),
+                    Some((integer_digits, _)) if count == 2 => Type::decimal(integer_digits, 0),
                     _ => Type::Float64,
                 };
                 arguments.insert(0, number.cast(ty));
@@ -362,7 +362,7 @@ impl<'a> Planner<'a> {
             "string" => Type::Text,
             "float32" | "float64" | "uuid" => crate::parse_type(bare)?,
             "int8" | "int16" | "int32" | "int64" | "uint8" | "uint16" | "uint32" | "uint64" => {
-                let whole = match argument.ty {
+                let integer = match argument.ty {
                     ty if ty.is_number() => self.listed("trunc", vec![argument])?,
                     ty if ty.is_timestamp() => self.call("tounixtimestamp", vec![argument])?,
                     Type::Date => self.arithmetic(
@@ -372,7 +372,7 @@ impl<'a> Planner<'a> {
                     )?,
                     _ => argument,
                 };
-                return self.convert(whole, Type::Int64).map(Some);
+                return self.convert(integer, Type::Int64).map(Some);
             }
             "year" | "quarter" | "month" | "hour" | "minute" | "day" | "dayofyear" => {
                 return self.extract(bare, argument).map(Some);

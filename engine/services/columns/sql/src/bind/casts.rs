@@ -35,12 +35,12 @@ impl Planner<'_> {
         match expr.value() {
             _ if self.is_clickhouse() && is_whole && expr.ty.is_number() => self
                 .call("trunc", vec![expr])
-                .and_then(|whole| self.convert(whole, to)),
-            _ if let DataType::Timestamp(Some(places @ ..6), _)
-            | DataType::Time(Some(places @ ..6), _) = written
+                .and_then(|integer| self.convert(integer, to)),
+            _ if let DataType::Timestamp(Some(precision @ ..6), _)
+            | DataType::Time(Some(precision @ ..6), _) = written
                 && !self.is_clickhouse() =>
             {
-                let unit = Expr::int(10i64.pow(6 - *places as u32));
+                let unit = Expr::int(10i64.pow(6 - *precision as u32));
                 Ok(planned(
                     ":round_time",
                     ty,
@@ -63,7 +63,7 @@ impl Planner<'_> {
                 expr,
                 from.ty
                     .digits()
-                    .map_or(ty, |(whole, scale)| Type::decimal(whole, scale)),
+                    .map_or(ty, |(integer, scale)| Type::decimal(integer, scale)),
             ),
         }
     }
@@ -72,7 +72,9 @@ impl Planner<'_> {
     fn cast_to_numeric(&mut self, expr: Expr) -> Result<Expr> {
         match (expr.value(), expr.ty.digits()) {
             _ if expr.subtype == Subtype::Numeric => Ok(expr),
-            (_, Some((whole, scale))) => self.convert(expr, Type::decimal(whole, scale)),
+            (_, Some((integer_digits, scale))) => {
+                self.convert(expr, Type::decimal(integer_digits, scale))
+            }
             (Some(text @ Value::Text(_)), _) if expr.ty == Type::Text => {
                 let (ty, value) = Type::read_decimal(&text.text())?;
                 Ok(Expr::literal(ty, value))

@@ -3,7 +3,7 @@
 //! Each pattern here names every field of its syntax node, so a field added by a later `sqlparser` is a compile error
 //! until it is implemented or rejected. A field bound to `_` is either read by the planner or purely syntactic.
 
-use super::refuse;
+use super::reject_unsupported;
 use crate::{Error, Result};
 use sqlparser::ast::{self, SetExpr};
 
@@ -28,7 +28,7 @@ pub(super) fn check_query(query: &ast::Query) -> Result<()> {
             limit_by: _
         })
     );
-    refuse([
+    reject_unsupported([
         (
             !locks.is_empty(),
             "FOR UPDATE or FOR SHARE in this position",
@@ -46,14 +46,14 @@ pub(super) fn check_query(query: &ast::Query) -> Result<()> {
         quantity: _,
     }) = fetch
     {
-        refuse([(*with_ties, "WITH TIES"), (*percent, "PERCENT")])?;
+        reject_unsupported([(*with_ties, "WITH TIES"), (*percent, "PERCENT")])?;
     }
     if let Some(ast::OrderBy {
         kind: _,
         interpolate,
     }) = order_by
     {
-        refuse([(interpolate.is_some(), "INTERPOLATE")])?;
+        reject_unsupported([(interpolate.is_some(), "INTERPOLATE")])?;
     }
     if let Some(ast::With {
         with_token: _,
@@ -76,7 +76,7 @@ pub(super) fn check_cte(cte: &ast::Cte) -> Result<()> {
         materialized: _,
         closing_paren_token: _,
     } = cte;
-    refuse([(from.is_some(), "FROM after a WITH query")])?;
+    reject_unsupported([(from.is_some(), "FROM after a WITH query")])?;
     check_query(query)?;
 
     match &*query.body {
@@ -118,7 +118,7 @@ pub(super) fn check_select(select: &ast::Select) -> Result<()> {
         value_table_mode,
         flavor,
     } = select;
-    refuse([
+    reject_unsupported([
         (into.is_some(), "SELECT INTO"),
         (top.is_some(), "TOP"),
         (!lateral_views.is_empty(), "LATERAL VIEW"),
@@ -143,7 +143,7 @@ pub(super) fn check_wildcard(options: &ast::WildcardAdditionalOptions) -> Result
         opt_rename,
         opt_alias,
     } = options;
-    refuse([
+    reject_unsupported([
         (opt_ilike.is_some(), "* ILIKE"),
         (opt_except.is_some(), "* EXCEPT"),
         (opt_replace.is_some(), "* REPLACE"),
@@ -160,7 +160,7 @@ pub(super) fn check_alias(alias: &ast::TableAlias) -> Result<()> {
         at,
     } = alias;
     let has_type = |ast::TableAliasColumnDef { name: _, data_type }: &_| data_type.is_some();
-    refuse([
+    reject_unsupported([
         (
             !explicit && name.quote_style == Some('\''),
             "a string literal as a table alias",
@@ -181,7 +181,7 @@ pub(super) fn check_function(function: &ast::Function) -> Result<()> {
         over: _,
         within_group: _,
     } = function;
-    refuse([
+    reject_unsupported([
         (null_treatment.is_some(), "IGNORE NULLS"),
         (
             has_clauses(parameters),

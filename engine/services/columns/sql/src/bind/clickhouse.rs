@@ -117,8 +117,8 @@ impl<'a> Planner<'a> {
         });
         for condition in &conditions {
             match condition.comparison_between(&of_left, &of_right) {
-                Some((one, Comparison::Equal, other)) => {
-                    left_keys.push(one.clone());
+                Some((this, Comparison::Equal, other)) => {
+                    left_keys.push(this.clone());
                     right_keys.push(other.clone());
                 }
                 Some(inequality) if inequality.1 != Comparison::NotEqual => {
@@ -432,11 +432,11 @@ impl<'a> Planner<'a> {
             "bool" => self.compare(Comparison::Equal, json, Expr::text("true"))?,
             "float" => Expr::call(Op::TryCast, Type::Float64, vec![text]),
             "int" | "uint" => {
-                let whole = self.call(
+                let integer = self.call(
                     "trunc",
                     vec![Expr::call(Op::TryCast, Type::NUMERIC, vec![text])],
                 )?;
-                Expr::call(Op::TryCast, Type::Int64, vec![whole])
+                Expr::call(Op::TryCast, Type::Int64, vec![integer])
             }
             _ => return Ok(None),
         };

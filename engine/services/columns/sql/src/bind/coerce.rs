@@ -29,16 +29,16 @@ pub(super) fn narrowest(expr: &Expr) -> Type {
 }
 
 /// Returns the type that can hold the values of both types.
-fn common(one: SqlType, other: SqlType) -> Option<SqlType> {
+fn common(this: SqlType, other: SqlType) -> Option<SqlType> {
     use Subtype::{Char, Jsonb, Numeric, Oid, Varchar};
-    if let (Some(one), Some(other)) = (one.element(), other.element()) {
-        return common(one, other).map(SqlType::array);
+    if let (Some(this), Some(other)) = (this.element(), other.element()) {
+        return common(this, other).map(SqlType::array);
     }
-    let ty = one.ty.common(other.ty)?;
-    Some(ty.with(match (one.subtype, other.subtype) {
-        (one, other) if one == other => one,
-        (one, other) if one.is_composite() || other.is_composite() => return None,
-        (one, other) if one.is_oid() && other.is_oid() => Oid,
+    let ty = this.ty.common(other.ty)?;
+    Some(ty.with(match (this.subtype, other.subtype) {
+        (this, other) if this == other => this,
+        (this, other) if this.is_composite() || other.is_composite() => return None,
+        (this, other) if this.is_oid() && other.is_oid() => Oid,
         (Jsonb, _) | (_, Jsonb) if ty == Type::Json => Jsonb,
         (Numeric, _) | (_, Numeric) if !ty.is_float() => Numeric,
         (Char(_), Varchar(_)) | (Varchar(_), Char(_)) => Char(0),
@@ -154,7 +154,7 @@ impl Planner<'_> {
     pub(super) fn compare(
         &mut self,
         comparison: Comparison,
-        one: Expr,
+        this: Expr,
         other: Expr,
     ) -> Result<Expr> {
         // Zone maps can be used if the constant takes the type of the column.
@@ -170,10 +170,10 @@ impl Planner<'_> {
             (cast_value(fitted.clone(), ty, constant.ty).ok()? == *value)
                 .then(|| Expr::literal(ty, fitted))
         };
-        let sides = match (fitted(&one, other.ty), fitted(&other, one.ty)) {
-            (_, Some(other)) => vec![one, other],
-            (Some(one), _) => vec![one, other],
-            _ => self.unify(vec![one, other])?,
+        let sides = match (fitted(&this, other.ty), fitted(&other, this.ty)) {
+            (_, Some(other)) => vec![this, other],
+            (Some(this), _) => vec![this, other],
+            _ => self.unify(vec![this, other])?,
         };
         if sides[0].subtype == Subtype::Record {
             return Err(crate::Error::unsupported(format!(
@@ -223,7 +223,7 @@ impl Planner<'_> {
     }
 
     /// Converts an expression to a boolean. In the ClickHouse dialect, any non-zero number is true.
-    pub(super) fn truth(&mut self, expr: Expr) -> Result<Expr> {
+    pub(super) fn coerce_to_bool(&mut self, expr: Expr) -> Result<Expr> {
         if self.is_clickhouse() && expr.ty.is_number() {
             self.convert(expr.without_flag(), Type::Bool)
         } else {

@@ -1,7 +1,8 @@
 //! Binds expressions.
 
 use super::{
-    Planner, calls::unit_interval, coerce::narrowest, invalid, operators::comparison_of, refuse,
+    Planner, calls::unit_interval, coerce::narrowest, invalid, operators::comparison_of,
+    reject_unsupported,
 };
 use crate::{
     Error, ErrorKind, Result, SqlType, Type, Value,
@@ -56,7 +57,8 @@ impl<'a> Planner<'a> {
     }
 
     pub(super) fn condition(&mut self, written: &'a ast::Expr) -> Result<Expr> {
-        self.expr(written).and_then(|expr| self.truth(expr))
+        self.expr(written)
+            .and_then(|expr| self.coerce_to_bool(expr))
     }
 
     pub(super) fn value(&mut self, written: &'a ast::Expr) -> Result<Expr> {
@@ -479,7 +481,7 @@ impl<'a> Planner<'a> {
     fn literal(&mut self, value: &ast::Value) -> Result<Expr> {
         Ok(match value {
             ast::Value::Null => Expr::null(Type::Text),
-            ast::Value::Boolean(truth) => Expr::literal(Type::Bool, *truth),
+            ast::Value::Boolean(flag) => Expr::literal(Type::Bool, *flag),
             ast::Value::Number(number, _) => self.number(&number.replace('_', ""))?,
             ast::Value::HexStringLiteral(digits) if let Some(bytes) = from_hex(digits) => {
                 Expr::literal(Type::Bytes, Value::Text(bytes))
@@ -530,13 +532,14 @@ impl<'a> Planner<'a> {
             && let Ok(exponent @ -18..=18) = exponent.parse::<i8>()
             && !self.is_clickhouse()
             && let (mantissa, unscaled) = Type::read_number(digits)?
-            && let Some((whole, scale)) = narrowest(&Expr::literal(mantissa, unscaled)).digits()
-            && let (whole @ ..=19, scale @ ..=18) = (
-                whole.saturating_add_signed(exponent),
+            && let Some((integer_digits, scale)) =
+                narrowest(&Expr::literal(mantissa, unscaled)).digits()
+            && let (integer_digits @ ..=19, scale @ ..=18) = (
+                integer_digits.saturating_add_signed(exponent),
                 scale.saturating_add_signed(-exponent),
             )
         {
-            let ty = Type::decimal(whole, scale);
+            let ty = Type::decimal(integer_digits, scale);
             return Ok(Expr::literal(ty, ty.read(text)?));
         }
         Ok(Expr::literal(ty, value))
@@ -569,7 +572,7 @@ impl<'a> Planner<'a> {
         if let Some(literal) = self.qualified_interval(interval)? {
             return Ok(literal);
         }
-        refuse([
+        reject_unsupported([
             (last_field.is_some(), "INTERVAL ... TO"),
             (
                 leading_precision

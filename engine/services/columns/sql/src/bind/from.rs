@@ -4,7 +4,7 @@ use super::{
     Bound, Moment, Planner,
     calls::unnamed,
     clauses::{check_alias, check_function_name},
-    invalid, refuse,
+    invalid, reject_unsupported,
     scope::{Entry, Reach, lookup},
     subquery::untie,
 };
@@ -116,8 +116,8 @@ fn unnest_each(left: Plan, function: Plan, is_outer: bool) -> Plan {
     let Plan::Unnest(unnest) = *input else {
         unreachable!("it has been checked")
     };
-    let kept = left.outputs().into_iter().map(|var| (var, var.into()));
-    let columns = kept.chain(columns).collect();
+    let passed_through = left.outputs().into_iter().map(|var| (var, var.into()));
+    let columns = passed_through.chain(columns).collect();
     Plan::Unnest(Box::new(Unnest {
         input: left,
         is_outer,
@@ -260,24 +260,24 @@ impl<'a> Planner<'a> {
                 side.entries[only].reach = Reach::Qualified;
                 Ok(side.entries[only].clone())
             };
-            let (one, other) = (side(&mut left)?, side(&mut right)?);
-            on.push(self.compare(Comparison::Equal, one.expr.clone(), other.expr.clone())?);
+            let (this, other) = (side(&mut left)?, side(&mut right)?);
+            on.push(self.compare(Comparison::Equal, this.expr.clone(), other.expr.clone())?);
             let expr = match kind.0 {
                 JoinKind::Right => other.expr,
                 JoinKind::Full => Expr {
                     nullable: true,
-                    ..self.coalesce(vec![one.expr, other.expr])?
+                    ..self.coalesce(vec![this.expr, other.expr])?
                 },
-                _ => one.expr,
+                _ => this.expr,
             };
             merged.push(Entry {
                 table: Name::new("", ""),
-                name: one.name,
+                name: this.name,
                 expr,
                 reach: Reach::Usual,
             });
         }
-        refuse([(kind.1 == Strictness::AsOf, "ASOF JOIN with USING")])?;
+        reject_unsupported([(kind.1 == Strictness::AsOf, "ASOF JOIN with USING")])?;
         let mut joined = self.join_strictly(left, kind, right, on)?;
         joined.entries.splice(..0, merged);
         Ok(joined)
@@ -298,7 +298,7 @@ impl<'a> Planner<'a> {
                 sample,
                 index_hints,
             } => {
-                refuse([
+                reject_unsupported([
                     (
                         *with_ordinality && args.is_none(),
                         "WITH ORDINALITY after a table",
@@ -317,7 +317,7 @@ impl<'a> Planner<'a> {
                 let (mut bound, hidden, name) = match args {
                     None => self.relation(name, version.as_ref())?,
                     Some(ast::TableFunctionArgs { args, settings }) => {
-                        refuse([(settings.is_some(), "SETTINGS in a table function")])?;
+                        reject_unsupported([(settings.is_some(), "SETTINGS in a table function")])?;
                         return self.function_in_from(
                             name,
                             unnamed(args)?,
@@ -463,7 +463,7 @@ impl<'a> Planner<'a> {
             return Err(Error::unsupported(sample));
         };
         let percent = self
-            .alone(&quantity.value)
+            .bind_standalone(&quantity.value)
             .and_then(|percent| self.known(percent, Type::Float64))?
             .float();
         if !(0.0..=100.0).contains(&percent) {
@@ -539,7 +539,7 @@ impl<'a> Planner<'a> {
             .columns
             .iter_mut()
             .zip(names)
-            .for_each(|((name, _), given)| *name = self.fold(&given.name));
+            .for_each(|((name, _), column_alias)| *name = self.fold(&column_alias.name));
         Ok(bound)
     }
 
@@ -551,7 +551,7 @@ impl<'a> Planner<'a> {
             }
             other => return Err(Error::unsupported(other)),
         };
-        let moment = self.alone(written)?;
+        let moment = self.bind_standalone(written)?;
         let is_null = moment.value().is_some_and(Value::is_null);
         Ok(match self.known(moment, ty)? {
             Value::Int(number) if ty == Type::Int64 => Some(Moment::Version(number as u64)),

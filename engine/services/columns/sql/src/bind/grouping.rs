@@ -56,7 +56,7 @@ impl<'a> Planner<'a> {
             for var in columns.iter().filter(|var| used.contains(&var.id)) {
                 if grouping.keys.iter().all(|key| key.column() != Some(var.id)) {
                     // The table may be on the outer side of a join.
-                    let index = grouping.place(
+                    let index = grouping.key_index(
                         Var {
                             nullable: true,
                             ..*var
@@ -158,7 +158,7 @@ impl<'a> Planner<'a> {
                     .iter()
                     .map(|(_, item)| item)
                     .filter(|item| !item.uses(computed) && item.value().is_none());
-                grouping.sets = vec![keys.map(|key| grouping.place(key.clone())).collect()];
+                grouping.sets = vec![keys.map(|key| grouping.key_index(key.clone())).collect()];
             }
             GroupByExpr::Expressions(elements, _) => {
                 for element in elements {
@@ -170,23 +170,23 @@ impl<'a> Planner<'a> {
                 }
             }
         }
-        let each: Vec<Vec<usize>> = (0..grouping.keys.len()).map(|key| vec![key]).collect();
+        let singletons: Vec<Vec<usize>> = (0..grouping.keys.len()).map(|key| vec![key]).collect();
         match &modifiers[..] {
             [] => {}
-            [GroupByWithModifier::Rollup] => grouping.sets = rollup(&each)?,
-            [GroupByWithModifier::Cube] => grouping.sets = cube(&each)?,
+            [GroupByWithModifier::Rollup] => grouping.sets = rollup(&singletons)?,
+            [GroupByWithModifier::Cube] => grouping.sets = cube(&singletons)?,
             other => return Err(Error::unsupported(&other[other.len() - 1])),
         }
         if let Some(key) = self.constant_key(written) {
-            let index = grouping.place(key);
+            let index = grouping.key_index(key);
             grouping.sets.iter_mut().for_each(|set| set.push(index));
         }
         // PostgreSQL would treat them as different keys.
         let aliases = &grouping.aliases;
-        let has_twins = aliases.iter().any(|one| {
+        let has_twins = aliases.iter().any(|alias| {
             aliases
                 .iter()
-                .any(|other| one.0 == other.0 && one.1 != other.1)
+                .any(|other| alias.0 == other.0 && alias.1 != other.1)
         });
         if has_twins && grouping.sets.len() > 1 && !self.is_clickhouse() {
             return Err(Error::unsupported(
@@ -205,7 +205,7 @@ impl<'a> Planner<'a> {
         items: &[(String, Expr)],
         grouping: &mut Grouping,
     ) -> Result<Vec<Vec<usize>>> {
-        let mut places = |keys: &'a [ast::Expr]| -> Result<Vec<usize>> {
+        let mut key_indexes = |keys: &'a [ast::Expr]| -> Result<Vec<usize>> {
             let mut key = |key: &'a ast::Expr| {
                 Ok(match key {
                     // In `GROUP BY`, a table column takes precedence over an alias, except in ClickHouse.
@@ -214,10 +214,10 @@ impl<'a> Planner<'a> {
                             && let name = self.fold(name)
                             && !lookup(&self.scope().entries, None, &name).is_empty() =>
                     {
-                        grouping.place(self.expr(key)?)
+                        grouping.key_index(self.expr(key)?)
                     }
                     _ => {
-                        let index = grouping.place(self.item_or_expr(key, items)?);
+                        let index = grouping.key_index(self.item_or_expr(key, items)?);
                         if let ast::Expr::Identifier(alias) = key {
                             grouping.aliases.push((index, self.fold(alias)));
                         }
@@ -231,24 +231,24 @@ impl<'a> Planner<'a> {
             ast::Expr::Rollup(lists) => rollup(
                 &lists
                     .iter()
-                    .map(|list| places(list))
+                    .map(|list| key_indexes(list))
                     .collect::<Result<Vec<_>>>()?,
             ),
             ast::Expr::Cube(lists) => cube(
                 &lists
                     .iter()
-                    .map(|list| places(list))
+                    .map(|list| key_indexes(list))
                     .collect::<Result<Vec<_>>>()?,
             ),
-            ast::Expr::GroupingSets(lists) => lists.iter().map(|list| places(list)).collect(),
-            ast::Expr::Tuple(keys) => Ok(vec![places(keys)?]),
-            key => Ok(vec![places(std::slice::from_ref(key))?]),
+            ast::Expr::GroupingSets(lists) => lists.iter().map(|list| key_indexes(list)).collect(),
+            ast::Expr::Tuple(keys) => Ok(vec![key_indexes(keys)?]),
+            key => Ok(vec![key_indexes(std::slice::from_ref(key))?]),
         }
     }
 }
 
 impl Grouping {
-    fn place(&mut self, key: Expr) -> usize {
+    fn key_index(&mut self, key: Expr) -> usize {
         let key = key.without_flag();
         self.keys
             .iter()

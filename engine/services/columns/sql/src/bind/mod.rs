@@ -254,7 +254,7 @@ impl<'a> Planner<'a> {
         };
         let ending = query::Ending {
             skipped: count("clickhouse.offset").unwrap_or(0),
-            most: count("clickhouse.limit"),
+            limit: count("clickhouse.limit"),
             ..Default::default()
         };
         bound.plan = ending.apply(bound.plan, Vec::new());
@@ -291,7 +291,7 @@ impl<'a> Planner<'a> {
             crate::parse::parse_expression(text)?,
             Planner::new(catalog, environment),
         );
-        let value = planner.alone(&written)?;
+        let value = planner.bind_standalone(&written)?;
         if value.is_random() {
             return Err(crate::Error::unsupported("a random default value"));
         }
@@ -419,7 +419,7 @@ fn invalid<T>(message: impl Into<String>) -> Result<T> {
 }
 
 /// Returns an "unsupported" error for the first of these clauses that is present.
-fn refuse<const N: usize>(clauses: [(bool, &str); N]) -> Result<()> {
+fn reject_unsupported<const N: usize>(clauses: [(bool, &str); N]) -> Result<()> {
     clauses
         .iter()
         .find(|(is_there, _)| *is_there)

@@ -7,24 +7,24 @@ use crate::{
 };
 
 /// The range of the number of decimal places in a result that must be rounded.
-const MIN_PLACES: u8 = 18;
-const MAX_PLACES: u8 = 20;
+const MIN_SCALE: u8 = 18;
+const MAX_SCALE: u8 = 20;
 /// The maximum number of decimal places in an exact product.
-const MAX_PRODUCT_PLACES: u8 = 30;
+const MAX_PRODUCT_SCALE: u8 = 30;
 
-/// Returns the type of a rounded result with up to `whole` digits before the point.
-fn rounded_type(whole: u8, operands: [&Expr; 2]) -> Type {
-    let places = Type::MAX_DIGITS.saturating_sub(whole);
-    let places = places.clamp(MIN_PLACES, MAX_PLACES);
+/// Returns the type of a rounded result with up to `integer_digits` digits before the point.
+fn rounded_type(integer_digits: u8, operands: [&Expr; 2]) -> Type {
+    let decimals = Type::MAX_DIGITS.saturating_sub(integer_digits);
+    let decimals = decimals.clamp(MIN_SCALE, MAX_SCALE);
     // Only a declared type has more places than a rounded result.
     let declared = operands.map(|operand| operand.ty.scale()).into_iter();
-    let declared = declared.filter(|scale| *scale > MAX_PLACES);
-    Type::decimal(whole, declared.fold(places, u8::max))
+    let declared = declared.filter(|scale| *scale > MAX_SCALE);
+    Type::decimal(integer_digits, declared.fold(decimals, u8::max))
 }
 
-/// Builds a decimal division whose result has up to `whole` digits before the point.
-pub(super) fn quotient(whole: u8, dividend: Expr, divisor: Expr) -> Expr {
-    let ty = rounded_type(whole, [&dividend, &divisor]);
+/// Builds a decimal division whose result has up to `integer_digits` digits before the point.
+pub(super) fn quotient(integer_digits: u8, dividend: Expr, divisor: Expr) -> Expr {
+    let ty = rounded_type(integer_digits, [&dividend, &divisor]);
     planned(":quotient", ty, vec![dividend, divisor])
 }
 
@@ -40,11 +40,11 @@ pub(super) fn numbers(op: Arithmetic, left: Expr, right: Expr) -> Expr {
     match op {
         _ if left.ty.is_integer() && right.ty.is_integer() => call(Type::Int64, left, right),
         Arithmetic::Multiply => {
-            let (whole, scale) = (left_whole + right_whole, left_scale + right_scale);
-            let rounded = rounded_type(whole, [&left, &right]);
-            let has_quotient = left_scale.max(right_scale) >= MIN_PLACES;
-            if scale <= rounded.scale() || scale <= MAX_PRODUCT_PLACES && !has_quotient {
-                call(Type::decimal(whole, scale), left, right)
+            let (integer_digits, scale) = (left_whole + right_whole, left_scale + right_scale);
+            let rounded = rounded_type(integer_digits, [&left, &right]);
+            let has_quotient = left_scale.max(right_scale) >= MIN_SCALE;
+            if scale <= rounded.scale() || scale <= MAX_PRODUCT_SCALE && !has_quotient {
+                call(Type::decimal(integer_digits, scale), left, right)
             } else {
                 planned(":product", rounded, vec![left, right])
             }
@@ -53,10 +53,10 @@ pub(super) fn numbers(op: Arithmetic, left: Expr, right: Expr) -> Expr {
         Arithmetic::Add | Arithmetic::Subtract | Arithmetic::Remainder => {
             let scale = left_scale.max(right_scale);
             let has_scale = [left.subtype, right.subtype].contains(&Subtype::Numeric);
-            let scaled = |side: Expr, whole| match side.ty.scale() {
+            let scaled = |side: Expr, integer_digits| match side.ty.scale() {
                 own if own == scale => side,
                 _ if has_scale => side.rescaled(Type::Decimal(Type::MAX_DIGITS, scale)),
-                _ => side.cast(Type::decimal(whole, scale)),
+                _ => side.cast(Type::decimal(integer_digits, scale)),
             };
             call(
                 Type::decimal(left_whole.max(right_whole) + 1, scale),

@@ -118,14 +118,14 @@ impl Planner<'_> {
         Ok(Expr::call(Op::Let(number), body.ty, vec![value, body]))
     }
 
-    fn not_distinct(&mut self, one: Expr, other: Expr) -> Result<Expr> {
+    fn not_distinct(&mut self, this: Expr, other: Expr) -> Result<Expr> {
         let both_null = Expr::test(
             Op::And,
-            vec![one.clone().is_null(), other.clone().is_null()],
+            vec![this.clone().is_null(), other.clone().is_null()],
         );
         Ok(Expr::test(
             Op::Coalesce,
-            vec![self.compare(Comparison::Equal, one, other)?, both_null],
+            vec![self.compare(Comparison::Equal, this, other)?, both_null],
         ))
     }
 
@@ -206,27 +206,31 @@ impl Planner<'_> {
         let plain = |ty, left, right| Expr::call(Op::Arithmetic(op), ty, vec![left, right]);
         let is_moment = |ty: Type| ty == Date || ty.is_timestamp();
         Ok(match (left.ty, op, right.ty) {
-            (one, _, other) if one.is_number() && other.is_number() => numbers(op, left, right),
+            (this, _, other) if this.is_number() && other.is_number() => numbers(op, left, right),
             (Date, Add | Subtract, days) if days.is_number() => {
                 plain(Date, left, self.coerce(right, Int64)?)
             }
             (Date, Subtract, Date) => plain(Int64, left, right),
-            (one, Add, Interval) if self.is_zoned(one) && right.subtype != Subtype::Hours => {
-                self.in_zone(":after_local", one, vec![left, right])
+            (this, Add, Interval) if self.is_zoned(this) && right.subtype != Subtype::Hours => {
+                self.in_zone(":after_local", this, vec![left, right])
             }
             (Interval, Add | Subtract, Interval) => plain(Interval, left, right),
             (Time, Subtract, Time) => {
                 planned(":since", Interval, vec![left, right]).refined(Subtype::Hours)
             }
-            (one, Subtract, other) if is_moment(one) && is_moment(other) => {
+            (this, Subtract, other) if is_moment(this) && is_moment(other) => {
                 planned(":since", Interval, self.unify(vec![left, right])?)
             }
             (Date, Add, Time) => self.call(":after", vec![left, right.cast(Interval)])?,
-            (one, Add, Interval) if is_moment(one) || one == Time => self.call(
-                if one == Time { ":time_after" } else { ":after" },
+            (this, Add, Interval) if is_moment(this) || this == Time => self.call(
+                if this == Time {
+                    ":time_after"
+                } else {
+                    ":after"
+                },
                 vec![left, right],
             )?,
-            (one, Subtract, Interval) if is_moment(one) || one == Time => {
+            (this, Subtract, Interval) if is_moment(this) || this == Time => {
                 let earlier = Expr::call(
                     Op::Arithmetic(Subtract),
                     Interval,
@@ -244,15 +248,15 @@ impl Planner<'_> {
             (factor, Multiply, Interval) if factor.is_number() => {
                 self.arithmetic(op, right, left)?
             }
-            (one, Add, other)
-                if one.is_number() && other == Date
-                    || one == Interval && (is_moment(other) || other == Time) =>
+            (this, Add, other)
+                if this.is_number() && other == Date
+                    || this == Interval && (is_moment(other) || other == Time) =>
             {
                 self.arithmetic(op, right, left)?
             }
-            (one, _, other) => {
+            (this, _, other) => {
                 return Err(ErrorKind::Type.because(format!(
-                    "operator does not exist: {one} {} {other}; use CAST",
+                    "operator does not exist: {this} {} {other}; use CAST",
                     op.symbol()
                 )));
             }

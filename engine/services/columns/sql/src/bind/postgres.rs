@@ -19,13 +19,13 @@ use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments};
 /// The functions that take any number of arguments, which `VARIADIC` can supply as an array.
 const VARIADIC_FUNCTIONS: &str = "concat concat_ws format num_nulls num_nonnulls json_build_array json_build_object json_extract_path json_extract_path_text";
 
-/// Lets a cast to `numeric` drop the decimal places that rounding to `places` does not look at.
-fn for_rounding(number: &Expr, places: i128) -> Option<Expr> {
+/// Lets a cast to `numeric` drop the decimal places that rounding to `decimals` does not look at.
+fn for_rounding(number: &Expr, decimals: i128) -> Option<Expr> {
     let Kind::Call(Op::Function(cast), arguments) = &number.kind else {
         return None;
     };
     let is_cast = matches!(cast.name(), "numeric" | "float_numeric");
-    (is_cast && places < i128::from(number.ty.scale()))
+    (is_cast && decimals < i128::from(number.ty.scale()))
         .then(|| planned(":truncated_numeric", number.ty, arguments.clone()))
 }
 
@@ -56,11 +56,11 @@ impl<'a> Planner<'a> {
             {
                 return Err(Error::unsupported(format!("{name} of jsonb")));
             }
-            ("round" | "trunc", [number, places @ ..])
-                if let Some(places) = places
+            ("round" | "trunc", [number, decimals @ ..])
+                if let Some(decimals) = decimals
                     .first()
-                    .map_or(Some(0), |places| places.value().map(Value::int))
-                    && let Some(number) = for_rounding(number, places) =>
+                    .map_or(Some(0), |decimals| decimals.value().map(Value::int))
+                    && let Some(number) = for_rounding(number, decimals) =>
             {
                 all[0] = number;
                 self.listed(name, all)?
@@ -154,9 +154,9 @@ impl<'a> Planner<'a> {
                 )?
             }
             ("make_timestamptz", count @ (6 | 7)) => {
-                let given = (count == 7).then(|| arguments.remove(6));
+                let explicit_zone = (count == 7).then(|| arguments.remove(6));
                 let local = self.listed("make_timestamp", arguments)?;
-                match given {
+                match explicit_zone {
                     Some(zone) => self.listed(":make_timestamptz", vec![zone, local])?,
                     None => self.convert(local, Type::TimestampTz)?,
                 }
@@ -294,12 +294,12 @@ impl<'a> Planner<'a> {
             return Ok(None);
         }
 
-        let places = written
+        let decimals = written
             .leading_precision
             .or(written.fractional_seconds_precision)
-            .map_or(6, |places| places.min(6) as u32);
+            .map_or(6, |decimals| decimals.min(6) as u32);
         let parts =
-            interval::read(text, Some([first, last])).map(|parts| parts.truncated(last, places));
+            interval::read(text, Some([first, last])).map(|parts| parts.truncated(last, decimals));
         let Some((parts, value)) = parts.and_then(|parts| Some((parts, parts.value()?))) else {
             return Err(ErrorKind::Value.because(format!(
                 "\"{}\" is not a valid interval",

@@ -3,7 +3,7 @@
 use super::{
     Bound, Planner,
     clauses::check_query,
-    invalid, refuse,
+    invalid, reject_unsupported,
     rules::Target,
     scope::{Entry, Reach},
 };
@@ -47,7 +47,7 @@ impl Bound {
 pub(super) struct Ending<'a> {
     pub order: Option<&'a ast::OrderBy>,
     pub skipped: usize,
-    pub most: Option<usize>,
+    pub limit: Option<usize>,
     /// ClickHouse's `LIMIT BY`: the keys, and the rows to skip and to keep for each.
     pub per_group: Option<(&'a [ast::Expr], usize, usize)>,
 }
@@ -58,12 +58,12 @@ impl Ending<'_> {
             plan = Plan::Sort(
                 Box::new(plan),
                 keys,
-                self.most.map(|most| most.saturating_add(self.skipped)),
+                self.limit.map(|limit| limit.saturating_add(self.skipped)),
             );
         }
-        match (self.skipped, self.most) {
+        match (self.skipped, self.limit) {
             (0, None) => plan,
-            (skipped, most) => Plan::Limit(Box::new(plan), skipped, most.unwrap_or(usize::MAX)),
+            (skipped, limit) => Plan::Limit(Box::new(plan), skipped, limit.unwrap_or(usize::MAX)),
         }
     }
 }
@@ -89,7 +89,7 @@ impl<'a> Planner<'a> {
                     .within(bound.entries(&Name::new("", "")), |planner| {
                         planner.order(ending.order, &items)
                     })?;
-                refuse([(
+                reject_unsupported([(
                     !scope.subqueries.is_empty(),
                     "a subquery in the ORDER BY of a UNION",
                 )])?;
@@ -115,7 +115,10 @@ impl<'a> Planner<'a> {
                 limit_by,
             }) => {
                 if !limit_by.is_empty() {
-                    refuse([(query.body.as_select().is_none(), "LIMIT BY after a UNION")])?;
+                    reject_unsupported([(
+                        query.body.as_select().is_none(),
+                        "LIMIT BY after a UNION",
+                    )])?;
                     let skipped = self
                         .count(offset.as_ref().map(|offset| &offset.value))?
                         .unwrap_or(0);
@@ -133,21 +136,24 @@ impl<'a> Planner<'a> {
                 (limit.as_ref(), offset.as_ref().map(|offset| &offset.value))
             }
         };
-        let mut most = self.count(limit)?;
+        let mut max_rows = self.count(limit)?;
         if let Some(fetch) = &query.fetch {
-            most = self.count(fetch.quantity.as_ref())?.or(Some(1));
+            max_rows = self.count(fetch.quantity.as_ref())?.or(Some(1));
         }
         Ok(Ending {
             order: query.order_by.as_ref(),
             skipped: self.count(offset)?.unwrap_or(0),
-            most,
+            limit: max_rows,
             per_group: None,
         })
     }
 
     /// Evaluates a constant row count.
     pub(super) fn count(&mut self, written: Option<&'a ast::Expr>) -> Result<Option<usize>> {
-        let Some(count) = written.map(|written| self.alone(written)).transpose()? else {
+        let Some(count) = written
+            .map(|written| self.bind_standalone(written))
+            .transpose()?
+        else {
             return Ok(None);
         };
         match self.known(count, Type::Int64)? {
@@ -183,7 +189,7 @@ impl<'a> Planner<'a> {
                 right,
             } => {
                 let is_all = *quantifier == SetQuantifier::All;
-                refuse([(
+                reject_unsupported([(
                     !is_all && !matches!(quantifier, SetQuantifier::None | SetQuantifier::Distinct),
                     "BY NAME",
                 )])?;
@@ -255,10 +261,10 @@ impl<'a> Planner<'a> {
     }
 
     /// Coerces the values of each column to their common type.
-    fn aligned(&mut self, rows: Vec<Vec<Expr>>, what: &str) -> Result<Vec<Vec<Expr>>> {
+    fn aligned(&mut self, rows: Vec<Vec<Expr>>, clause: &str) -> Result<Vec<Vec<Expr>>> {
         let width = rows[0].len();
         if rows.iter().any(|row| row.len() != width) {
-            return invalid(format!("{what} must have the same number of columns"));
+            return invalid(format!("{clause} must have the same number of columns"));
         }
         let types = (0..width)
             .map(|at| self.common_type(rows.iter().map(|row| &row[at])))
@@ -453,6 +459,6 @@ pub(super) fn with_constants(bound: &Bound) -> Vec<Expr> {
 fn common_subtype<'e>(values: impl Iterator<Item = &'e Expr>) -> Subtype {
     let subtypes = values.map(|value| value.subtype);
     subtypes
-        .reduce(|one, other| if one == other { one } else { Subtype::None })
+        .reduce(|this, other| if this == other { this } else { Subtype::None })
         .unwrap_or_default()
 }

@@ -6,7 +6,7 @@ use super::{
     calls::{name_of, planned, wrong_count},
     invalid,
     json::flavor,
-    refuse,
+    reject_unsupported,
     scope::Reach,
 };
 use crate::{Error, Name, Result, SqlType, Type, expr::Expr, parse::type_of};
@@ -76,7 +76,7 @@ impl<'a> Planner<'a> {
             return Err(wrong_count(name, arguments.len()));
         };
         let (json, scope) = self.within(Vec::new(), |planner| planner.expr(argument))?;
-        refuse([
+        reject_unsupported([
             (is_numbered, &format!("{name} WITH ORDINALITY")),
             (
                 !scope.subqueries.is_empty(),

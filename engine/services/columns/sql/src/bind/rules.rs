@@ -64,9 +64,12 @@ impl TableRules {
     }
 
     /// Returns the indexes of the named columns, or of all columns if `names` is empty.
-    pub fn places<'n>(&self, names: impl IntoIterator<Item = &'n String>) -> Result<Vec<usize>> {
+    pub fn column_indexes<'n>(
+        &self,
+        names: impl IntoIterator<Item = &'n String>,
+    ) -> Result<Vec<usize>> {
         let own = || self.columns.iter().map(|column| column.field.name.as_str());
-        let mut places = Vec::new();
+        let mut indexes = Vec::new();
         for name in names {
             let missing = || {
                 ErrorKind::NoColumn.because(format!(
@@ -76,15 +79,15 @@ impl TableRules {
                 ))
             };
             let at = find_name(own(), name).ok_or_else(missing)?;
-            if places.contains(&at) {
+            if indexes.contains(&at) {
                 return invalid(format!("column {} is specified twice", quote(name)));
             }
-            places.push(at);
+            indexes.push(at);
         }
-        Ok(if places.is_empty() {
+        Ok(if indexes.is_empty() {
             (0..self.columns.len()).collect()
         } else {
-            places
+            indexes
         })
     }
 }
@@ -215,8 +218,8 @@ impl<'a> Planner<'a> {
     }
 
     /// Plans the completion of rows that have values for the columns at these indexes.
-    pub fn completion(&mut self, rules: &TableRules, given: &[usize]) -> Result<Completion> {
-        let inputs: Vec<Var> = given
+    pub fn completion(&mut self, rules: &TableRules, provided: &[usize]) -> Result<Completion> {
+        let inputs: Vec<Var> = provided
             .iter()
             .map(|at| {
                 let column = &rules.columns[*at];
@@ -230,8 +233,8 @@ impl<'a> Planner<'a> {
             .collect();
         let mut values = Vec::new();
         for (at, column) in rules.columns.iter().enumerate() {
-            let value = match given.iter().position(|given| *given == at) {
-                Some(place) => self.assign(inputs[place].into(), &column.field, column.subtype)?,
+            let value = match provided.iter().position(|provided| *provided == at) {
+                Some(index) => self.assign(inputs[index].into(), &column.field, column.subtype)?,
                 None => self.default_of(column)?,
             };
             values.push(placed(value, &inputs));
@@ -260,7 +263,7 @@ impl<'a> Planner<'a> {
         for (name, sql) in &rules.checks {
             let holds = self
                 .stored_expr(sql, entries.clone())
-                .and_then(|condition| self.truth(condition))?;
+                .and_then(|condition| self.coerce_to_bool(condition))?;
             conditions.push((name.clone(), placed(holds.not(), &inputs)));
         }
         Ok(Checks {

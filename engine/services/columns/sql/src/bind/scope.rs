@@ -70,9 +70,9 @@ pub(super) fn lookup(entries: &[Entry], table: Option<&Name>, name: &str) -> Vec
             .filter(|at| fits(&entries[*at]))
             .collect()
     };
-    match matching(&|one, other| one == other) {
+    match matching(&|this, other| this == other) {
         none if none.is_empty() => {
-            matching(&|one, other| one.to_lowercase() == other.to_lowercase())
+            matching(&|this, other| this.to_lowercase() == other.to_lowercase())
         }
         found => found,
     }
@@ -101,7 +101,7 @@ impl<'a> Planner<'a> {
     }
 
     /// Binds an expression that references no table and no subquery.
-    pub(super) fn alone(&mut self, written: &'a ast::Expr) -> Result<Expr> {
+    pub(super) fn bind_standalone(&mut self, written: &'a ast::Expr) -> Result<Expr> {
         let (expr, _) = self.within(Vec::new(), |planner| planner.expr(written))?;
         match expr.columns().is_empty() {
             true => Ok(expr),

@@ -5,7 +5,7 @@ use super::{
     clauses::{check_select, check_wildcard},
     invalid,
     query::Ending,
-    refuse,
+    reject_unsupported,
     scope::{Entry, Reach},
 };
 use crate::{
@@ -159,11 +159,11 @@ impl<'a> Planner<'a> {
                 .iter()
                 .chain(&late.qualify)
                 .any(|condition| condition.uses(&set_ids));
-        refuse([(
+        reject_unsupported([(
             uses_set,
             "a set-returning function in a window, a subquery or HAVING",
         )])?;
-        refuse([(
+        reject_unsupported([(
             subqueries.iter_mut().any(|subquery| {
                 windows
                     .iter()
@@ -212,7 +212,7 @@ impl<'a> Planner<'a> {
         plan: Plan,
         partition: Vec<Expr>,
         order: Vec<SortKey>,
-        kept: Range<usize>,
+        range: Range<usize>,
     ) -> Plan {
         let number = self.var("", Type::Int64, false);
         let test = |comparison, bound: usize| {
@@ -226,8 +226,8 @@ impl<'a> Planner<'a> {
         };
         let window = Window::row_number(partition, order);
         Plan::Window(Box::new(plan), number, Box::new(window)).filter(vec![
-            test(Comparison::Greater, kept.start),
-            test(Comparison::LessOrEqual, kept.end),
+            test(Comparison::Greater, range.start),
+            test(Comparison::LessOrEqual, range.end),
         ])
     }
 
@@ -242,8 +242,8 @@ impl<'a> Planner<'a> {
         if !late.distinct_on.is_empty() {
             plan = self.first_of_each(plan, late.distinct_on, late.order.clone(), 0..1);
         }
-        if let Some((_, skipped, kept)) = ending.per_group {
-            refuse([(
+        if let Some((_, skipped, limit)) = ending.per_group {
+            reject_unsupported([(
                 select.distinct == Some(ast::Distinct::Distinct),
                 "DISTINCT with LIMIT BY",
             )])?;
@@ -251,13 +251,13 @@ impl<'a> Planner<'a> {
                 plan,
                 late.limit_by,
                 late.order.clone(),
-                skipped..skipped.saturating_add(kept),
+                skipped..skipped.saturating_add(limit),
             );
         }
         // Sort keys are projected as extra columns, so that each is evaluated only once.
-        let (shown, mut places) = (late.items.len(), Vec::new());
+        let (shown, mut indexes) = (late.items.len(), Vec::new());
         for key in &late.order {
-            places.push(
+            indexes.push(
                 late.items
                     .iter()
                     .position(|(_, item)| *item == key.expr)
@@ -279,9 +279,9 @@ impl<'a> Planner<'a> {
         let keys = late
             .order
             .into_iter()
-            .zip(places)
-            .map(|(key, place)| SortKey {
-                expr: bound.columns[place].1.into(),
+            .zip(indexes)
+            .map(|(key, index)| SortKey {
+                expr: bound.columns[index].1.into(),
                 ..key
             })
             .map(|key| self.in_dialect_order(key))
@@ -508,7 +508,7 @@ impl<'a> Planner<'a> {
             options: ast::OrderByOptions { asc, nulls_first },
             with_fill,
         } = key;
-        refuse([
+        reject_unsupported([
             (with_fill.is_some(), "WITH FILL"),
             (
                 expr.subtype == crate::Subtype::Record,

@@ -212,8 +212,8 @@ impl Planner<'_> {
         // A call that is repeated, as in `GROUP BY` or `ORDER BY`, refers to the same rows.
         for known in sets.iter() {
             let is_same = match (known, &set) {
-                (PendingSet::Array(one, array), PendingSet::Array(other, same)) => {
-                    array == same && one.subtype == other.subtype
+                (PendingSet::Array(this, array), PendingSet::Array(other, same)) => {
+                    array == same && this.subtype == other.subtype
                 }
                 (PendingSet::Series(_, arguments), PendingSet::Series(_, same)) => {
                     arguments == same

@@ -244,12 +244,12 @@ impl<'a> Planner<'a> {
                     rows.join(kind, plan, tied).project(columns)
                 }
                 None if is_test => {
-                    let (found, one) = (
+                    let (found, marker) = (
                         self.var("", Type::Bool, true),
                         self.var("", Type::Bool, false),
                     );
                     let first = Plan::Limit(Box::new(plan), 0, 1)
-                        .project(vec![(one, Expr::literal(Type::Bool, true))]);
+                        .project(vec![(marker, Expr::literal(Type::Bool, true))]);
                     let columns = rows
                         .outputs()
                         .into_iter()

@@ -4,7 +4,7 @@ use super::{
     Planner,
     calls::{arguments_of, wrong_count},
     clauses::has_aggregate_clauses,
-    invalid, refuse,
+    invalid, reject_unsupported,
 };
 use crate::{
     Error, ErrorKind, Result, Type,
@@ -74,7 +74,7 @@ impl<'a> Planner<'a> {
         }) = window_frame
         {
             if *units == WindowFrameUnits::Groups {
-                refuse([(self.is_clickhouse(), "a GROUPS frame")])?;
+                reject_unsupported([(self.is_clickhouse(), "a GROUPS frame")])?;
                 if window.order.is_empty() {
                     return invalid("a GROUPS frame requires ORDER BY");
                 }
@@ -118,7 +118,7 @@ impl<'a> Planner<'a> {
         let [key] = &mut window.order[..] else {
             return invalid("RANGE with an offset requires exactly one ORDER BY key");
         };
-        let distance = match self.alone(distance)? {
+        let distance = match self.bind_standalone(distance)? {
             // The parser treats `'3' PRECEDING` as an interval.
             interval if key.expr.ty.is_number() && interval.ty == Type::Interval => {
                 return invalid("the RANGE offset must be a number for a numeric ORDER BY key");
@@ -152,7 +152,7 @@ impl<'a> Planner<'a> {
         function: &'a ast::Function,
         window: Window,
     ) -> Result<Expr> {
-        refuse([(
+        reject_unsupported([(
             has_aggregate_clauses(function),
             "a clause in the arguments of this window function",
         )])?;
@@ -248,8 +248,8 @@ impl Window {
     /// Sets the window function, and inserts its arguments before those of the frame.
     pub(super) fn with(mut self, function: WindowFunction, arguments: Vec<Expr>) -> Window {
         for edge in &mut self.frame {
-            if let Edge::Reach(place) = edge {
-                *place += arguments.len();
+            if let Edge::Reach(index) = edge {
+                *index += arguments.len();
             }
         }
         self.arguments.splice(..0, arguments);

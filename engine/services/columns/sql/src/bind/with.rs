@@ -60,13 +60,13 @@ impl<'a> Planner<'a> {
 
     /// Returns the expression that ClickHouse's `WITH expression AS name` defines.
     pub(super) fn named_scalar(&self, name: &str) -> Option<&'a ast::Expr> {
-        let is_wanted = |name_of: &ast::Ident| {
+        let is_match = |name_of: &ast::Ident| {
             name_of.quote_style == Some(SCALAR_QUOTE) && name_of.value == name
         };
         let named = self
             .named
             .iter()
-            .rfind(|named| is_wanted(&named.cte.alias.name))?;
+            .rfind(|named| is_match(&named.cte.alias.name))?;
         match &named.cte.query.body.as_select()?.projection[..] {
             [ast::SelectItem::UnnamedExpr(value)] => Some(value),
             _ => None,

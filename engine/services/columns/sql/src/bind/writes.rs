@@ -106,8 +106,8 @@ fn identity(plan: &Plan) -> impl Iterator<Item = (Var, Expr)> + use<> {
     plan.outputs().into_iter().map(|var| (var, var.into()))
 }
 
-fn equal(one: Expr, other: Expr) -> Expr {
-    Expr::test(Op::Compare(Comparison::Equal), vec![one, other])
+fn equal(this: Expr, other: Expr) -> Expr {
+    Expr::test(Op::Compare(Comparison::Equal), vec![this, other])
 }
 
 impl<'a> Planner<'a> {
@@ -246,10 +246,10 @@ impl<'a> Planner<'a> {
             Vec::from_iter(targets.iter().map(|target| target.default.clone())),
         );
         if let Some(rows) = rows {
-            let given = rules.places(columns)?;
+            let provided = rules.column_indexes(columns)?;
             let bound = self.inserted(
                 rows,
-                &Vec::from_iter(given.iter().map(|at| targets[*at].clone())),
+                &Vec::from_iter(provided.iter().map(|at| targets[*at].clone())),
             )?;
             if bound.columns.len() < columns.len() {
                 return invalid(format!(
@@ -258,7 +258,7 @@ impl<'a> Planner<'a> {
                     bound.columns.len()
                 ));
             }
-            for (at, (_, var)) in given.into_iter().zip(bound.columns) {
+            for (at, (_, var)) in provided.into_iter().zip(bound.columns) {
                 values[at] = Expr::from(var).refined(targets[at].column.subtype);
             }
             plan = bound.plan;
@@ -293,8 +293,8 @@ impl<'a> Planner<'a> {
         if matches!(&assignments[..], [(name, _)] if name == UNCHANGED) {
             return Ok(values);
         }
-        let places = rules.places(assignments.iter().map(|(name, _)| name))?;
-        for (at, (_, value)) in places.into_iter().zip(assignments) {
+        let indexes = rules.column_indexes(assignments.iter().map(|(name, _)| name))?;
+        for (at, (_, value)) in indexes.into_iter().zip(assignments) {
             values[at] = self.assigned(value, &targets[at])?;
         }
         Ok(values)
@@ -490,16 +490,16 @@ impl<'a> Planner<'a> {
         rules: &TableRules,
         targets: &[Target],
     ) -> Result<Vec<Expr>> {
-        let given = rules.places(columns)?;
-        if written.len() > given.len() || written.len() < columns.len() {
+        let provided = rules.column_indexes(columns)?;
+        if written.len() > provided.len() || written.len() < columns.len() {
             return invalid(format!(
                 "INSERT has {} values for {} columns",
                 written.len(),
-                given.len()
+                provided.len()
             ));
         }
         let mut values = Vec::from_iter(targets.iter().map(|target| target.default.clone()));
-        for (at, value) in given.into_iter().zip(written) {
+        for (at, value) in provided.into_iter().zip(written) {
             values[at] = self.assigned(value, &targets[at])?;
         }
         Ok(values)
@@ -565,7 +565,7 @@ impl<'a> Planner<'a> {
 /// Returns the columns of the keys that an `ON CONFLICT` clause applies to.
 fn arbiters<'r>(conflict: &OnConflict, rules: &'r TableRules) -> Result<Vec<&'r Vec<usize>>> {
     let is_general = conflict.columns.is_empty() && conflict.constraint.is_none();
-    let columns = rules.places(&conflict.columns)?;
+    let columns = rules.column_indexes(&conflict.columns)?;
     let is_named = |(name, key): &&(String, Vec<usize>)| match &conflict.constraint {
         Some(constraint) => constraint == name,
         None => {

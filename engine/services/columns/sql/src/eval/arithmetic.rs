@@ -6,17 +6,17 @@ use polars_arrow::array::PrimitiveArray;
 
 /// Applies an operation to two slices, either of which may be a constant. Also returns whether it failed for any row.
 fn zip<T: Copy + Default>(
-    one: &[T],
+    this: &[T],
     other: &[T],
     operation: impl Fn(T, T) -> (T, bool),
 ) -> (Vec<T>, bool) {
-    match (one, other) {
-        (&[one], _) => gather(other.iter().map(|other| operation(one, *other))),
-        (_, &[other]) => gather(one.iter().map(|one| operation(*one, other))),
+    match (this, other) {
+        (&[this], _) => gather(other.iter().map(|other| operation(this, *other))),
+        (_, &[other]) => gather(this.iter().map(|this| operation(*this, other))),
         _ => gather(
-            one.iter()
+            this.iter()
                 .zip(other)
-                .map(|(one, other)| operation(*one, *other)),
+                .map(|(this, other)| operation(*this, *other)),
         ),
     }
 }
@@ -24,8 +24,8 @@ fn zip<T: Copy + Default>(
 /// Collects the results in a plain loop, so that the failure flag stays in a register.
 fn gather<T: Copy + Default>(results: impl ExactSizeIterator<Item = (T, bool)>) -> (Vec<T>, bool) {
     let (mut all, mut has_failed) = (vec![T::default(); results.len()], false);
-    for (place, (result, fails)) in all.iter_mut().zip(results) {
-        *place = result;
+    for (slot, (result, fails)) in all.iter_mut().zip(results) {
+        *slot = result;
         has_failed |= fails;
     }
     (all, has_failed)
@@ -35,17 +35,19 @@ pub(crate) fn division_by_zero() -> Error {
     ErrorKind::Division.because("division by zero")
 }
 
-pub(super) fn compute(op: Arithmetic, one: &Array, other: &Array, ty: Type) -> Result<Array> {
-    let validity = both_valid(one, other);
-    match (one, other) {
-        (Array::Float(one), Array::Float(divisors)) => {
-            let (one, other) = (one.values(), divisors.values());
+pub(super) fn compute(op: Arithmetic, this: &Array, other: &Array, ty: Type) -> Result<Array> {
+    let validity = both_valid(this, other);
+    match (this, other) {
+        (Array::Float(this), Array::Float(divisors)) => {
+            let (this, other) = (this.values(), divisors.values());
             let (results, has_zero) = match op {
-                Arithmetic::Add => zip(one, other, |one, other| (one + other, false)),
-                Arithmetic::Subtract => zip(one, other, |one, other| (one - other, false)),
-                Arithmetic::Multiply => zip(one, other, |one, other| (one * other, false)),
-                Arithmetic::Divide => zip(one, other, |one, other| (one / other, other == 0.0)),
-                Arithmetic::Remainder => zip(one, other, |one, other| (one % other, other == 0.0)),
+                Arithmetic::Add => zip(this, other, |this, other| (this + other, false)),
+                Arithmetic::Subtract => zip(this, other, |this, other| (this - other, false)),
+                Arithmetic::Multiply => zip(this, other, |this, other| (this * other, false)),
+                Arithmetic::Divide => zip(this, other, |this, other| (this / other, other == 0.0)),
+                Arithmetic::Remainder => {
+                    zip(this, other, |this, other| (this % other, other == 0.0))
+                }
             };
             let counts = |row: usize| {
                 other[row % other.len()] == 0.0
@@ -58,16 +60,18 @@ pub(super) fn compute(op: Arithmetic, one: &Array, other: &Array, ty: Type) -> R
                 PrimitiveArray::from_vec(results).with_validity(validity),
             ));
         }
-        (Array::Int(one), Array::Int(other)) => {
-            let (one, other) = (one.values(), other.values());
+        (Array::Int(this), Array::Int(other)) => {
+            let (this, other) = (this.values(), other.values());
             let checked = |result: Option<i64>| (result.unwrap_or(0), result.is_none());
             let (results, has_failed) = match op {
-                Arithmetic::Add => zip(one, other, i64::overflowing_add),
-                Arithmetic::Subtract => zip(one, other, i64::overflowing_sub),
-                Arithmetic::Multiply => zip(one, other, i64::overflowing_mul),
-                Arithmetic::Divide => zip(one, other, |one, other| checked(one.checked_div(other))),
+                Arithmetic::Add => zip(this, other, i64::overflowing_add),
+                Arithmetic::Subtract => zip(this, other, i64::overflowing_sub),
+                Arithmetic::Multiply => zip(this, other, i64::overflowing_mul),
+                Arithmetic::Divide => {
+                    zip(this, other, |this, other| checked(this.checked_div(other)))
+                }
                 Arithmetic::Remainder => {
-                    zip(one, other, |one, other| checked(one.checked_rem(other)))
+                    zip(this, other, |this, other| checked(this.checked_rem(other)))
                 }
             };
             // A numeric result type can hold every result that fits in 64 bits.
@@ -79,15 +83,15 @@ pub(super) fn compute(op: Arithmetic, one: &Array, other: &Array, ty: Type) -> R
         }
         _ => {}
     }
-    row_by_row(op, one, other, ty)
+    row_by_row(op, this, other, ty)
 }
 
 /// Computes the result in 128 bits, skipping null rows.
-fn row_by_row(op: Arithmetic, one: &Array, other: &Array, ty: Type) -> Result<Array> {
+fn row_by_row(op: Arithmetic, this: &Array, other: &Array, ty: Type) -> Result<Array> {
     let mut results = Builder::new(ty);
-    for row in 0..one.len().max(other.len()) {
-        let (Value::Int(one), Value::Int(other)) = (
-            one.get(row.min(one.len() - 1)),
+    for row in 0..this.len().max(other.len()) {
+        let (Value::Int(this), Value::Int(other)) = (
+            this.get(row.min(this.len() - 1)),
             other.get(row.min(other.len() - 1)),
         ) else {
             results.push(&Value::Null);
@@ -97,11 +101,11 @@ fn row_by_row(op: Arithmetic, one: &Array, other: &Array, ty: Type) -> Result<Ar
             Arithmetic::Divide | Arithmetic::Remainder if other == 0 => {
                 return Err(division_by_zero());
             }
-            Arithmetic::Add => one.checked_add(other),
-            Arithmetic::Subtract => one.checked_sub(other),
-            Arithmetic::Multiply => one.checked_mul(other),
-            Arithmetic::Divide => one.checked_div(other),
-            Arithmetic::Remainder => one.checked_rem(other),
+            Arithmetic::Add => this.checked_add(other),
+            Arithmetic::Subtract => this.checked_sub(other),
+            Arithmetic::Multiply => this.checked_mul(other),
+            Arithmetic::Divide => this.checked_div(other),
+            Arithmetic::Remainder => this.checked_rem(other),
         };
         let result = result.filter(|result| ty.holds(*result));
         results.push(&Value::Int(result.ok_or_else(|| {

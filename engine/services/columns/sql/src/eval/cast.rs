@@ -85,7 +85,7 @@ pub(crate) fn cast_value(value: Value, from: Type, to: Type) -> Result<Value> {
         (Value::Int(number), _) if from.is_infinite(*number) => {
             to.infinity().map(|infinity| infinity * number.signum())
         }
-        (Value::Bool(truth), _) => return cast_value(i64::from(*truth).into(), Type::Int16, to),
+        (Value::Bool(flag), _) => return cast_value(i64::from(*flag).into(), Type::Int16, to),
         (Value::Int(number), Type::Bool) => return Ok((*number != 0).into()),
         (Value::Float(number), Type::Bool) => return Ok((*number != 0.0).into()),
         (Value::Int(number), Type::Float32 | Type::Float64) => {

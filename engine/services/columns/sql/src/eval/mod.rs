@@ -113,7 +113,7 @@ impl Expr {
     fn compute_node(&self, batch: &Batch) -> Result<Array> {
         let (op, arguments) = match &self.kind {
             _ if batch.rows == 0 => return Ok(Builder::new(self.ty).finish()),
-            Kind::Column(place) => return Ok(batch.columns[*place].clone()),
+            Kind::Column(index) => return Ok(batch.columns[*index].clone()),
             Kind::Literal(Value::Int(number)) if i64::try_from(*number).is_ok() => {
                 return Ok(Array::ints(vec![*number as i64]));
             }
@@ -195,8 +195,8 @@ impl Expr {
             return self.eval_scaled(batch);
         }
         let used = self.columns();
-        let column = |(place, array): (usize, &Array)| {
-            if used.contains(&place) {
+        let column = |(index, array): (usize, &Array)| {
+            if used.contains(&index) {
                 array.take(rows)
             } else {
                 array.clone()
@@ -215,8 +215,8 @@ fn tested(argument: &Array, result: Bitmap) -> Array {
 }
 
 /// Returns the combined validity of two arrays, either of which may be a constant.
-fn both_valid(one: &Array, other: &Array) -> Option<Bitmap> {
-    let rows = one.len().max(other.len());
+fn both_valid(this: &Array, other: &Array) -> Option<Bitmap> {
+    let rows = this.len().max(other.len());
     let spread = |array: &Array| {
         array.validity().map(|valid| {
             if valid.len() == rows {
@@ -226,7 +226,7 @@ fn both_valid(one: &Array, other: &Array) -> Option<Bitmap> {
             }
         })
     };
-    combine_validities_and(spread(one).as_ref(), spread(other).as_ref())
+    combine_validities_and(spread(this).as_ref(), spread(other).as_ref())
 }
 
 /// Evaluates `AND` or `OR` with SQL's three-valued logic.
@@ -239,13 +239,13 @@ fn logic(op: &Op, arguments: &[Expr], batch: &Batch) -> Result<Array> {
         let array = argument.eval(batch).or_else(|_| {
             // Rows whose result is already known must not cause an error, as in `x <> 0 AND 1 / x > 1`.
             let open: Vec<u32> = (!&decided).true_idx_iter().map(|row| row as u32).collect();
-            let mut places = vec![Array::NO_ROW; batch.rows];
+            let mut indexes = vec![Array::NO_ROW; batch.rows];
             (0..)
                 .zip(&open)
-                .for_each(|(place, row)| places[*row as usize] = place);
+                .for_each(|(index, row)| indexes[*row as usize] = index);
             argument
                 .eval_at(batch, &open)
-                .map(|array| array.take(&places))
+                .map(|array| array.take(&indexes))
         })?;
         let decides = if *op == Op::Or {
             array.truths()
@@ -264,64 +264,64 @@ fn logic(op: &Op, arguments: &[Expr], batch: &Batch) -> Result<Array> {
 /// Evaluates `CASE` or `coalesce`. Each branch is evaluated only for the rows that reach it.
 fn choose(op: &Op, arguments: &[Expr], batch: &Batch) -> Result<Array> {
     let mut open: Vec<u32> = (0..batch.rows as u32).collect();
-    let (mut results, mut places, mut length) = (Vec::new(), vec![0; batch.rows], 0);
+    let (mut results, mut indexes, mut length) = (Vec::new(), vec![0; batch.rows], 0);
     let branches = arguments.chunks(if *op == Op::Case { 2 } else { 1 });
     let last = branches.len() - 1;
     for (number, branch) in branches.enumerate() {
         let first = branch[0].eval_at(batch, &open)?;
-        let taken = match branch {
+        let selected = match branch {
             [_, _] => Some(first.truths()),
             _ => first.validity().filter(|_| number < last).cloned(),
         };
-        let chosen = match &taken {
+        let chosen = match &selected {
             None => std::mem::take(&mut open),
-            Some(taken) => {
-                let chosen = taken.true_idx_iter().map(|at| open[at]).collect();
-                open = (!taken).true_idx_iter().map(|at| open[at]).collect();
+            Some(selected) => {
+                let chosen = selected.true_idx_iter().map(|at| open[at]).collect();
+                open = (!selected).true_idx_iter().map(|at| open[at]).collect();
                 chosen
             }
         };
-        results.push(match (branch, &taken) {
+        results.push(match (branch, &selected) {
             ([_, result], _) => result.eval_at(batch, &chosen)?,
-            (_, Some(taken)) => first.filter(taken),
+            (_, Some(selected)) => first.filter(selected),
             (_, None) => first,
         });
         for row in chosen {
-            places[row as usize] = length;
+            indexes[row as usize] = length;
             length += 1;
         }
         if open.is_empty() {
             break;
         }
     }
-    Ok(Array::concat(&results).take(&places))
+    Ok(Array::concat(&results).take(&indexes))
 }
 
-fn compare(comparison: Comparison, one: &Array, other: &Array) -> Array {
+fn compare(comparison: Comparison, this: &Array, other: &Array) -> Array {
     fn kernel<A: TotalEqKernel + TotalOrdKernel<Scalar = <A as TotalEqKernel>::Scalar>>(
         comparison: Comparison,
-        one: &A,
+        this: &A,
         other: &A,
         constant: &<A as TotalEqKernel>::Scalar,
     ) -> Bitmap {
-        match (comparison, one.len() == other.len()) {
-            (Comparison::Equal, true) => one.tot_eq_kernel(other),
-            (Comparison::NotEqual, true) => one.tot_ne_kernel(other),
-            (Comparison::Less, true) => one.tot_lt_kernel(other),
-            (Comparison::LessOrEqual, true) => one.tot_le_kernel(other),
-            (Comparison::Greater, true) => one.tot_gt_kernel(other),
-            (Comparison::GreaterOrEqual, true) => one.tot_ge_kernel(other),
-            (Comparison::Equal, false) => one.tot_eq_kernel_broadcast(constant),
-            (Comparison::NotEqual, false) => one.tot_ne_kernel_broadcast(constant),
-            (Comparison::Less, false) => one.tot_lt_kernel_broadcast(constant),
-            (Comparison::LessOrEqual, false) => one.tot_le_kernel_broadcast(constant),
-            (Comparison::Greater, false) => one.tot_gt_kernel_broadcast(constant),
-            (Comparison::GreaterOrEqual, false) => one.tot_ge_kernel_broadcast(constant),
+        match (comparison, this.len() == other.len()) {
+            (Comparison::Equal, true) => this.tot_eq_kernel(other),
+            (Comparison::NotEqual, true) => this.tot_ne_kernel(other),
+            (Comparison::Less, true) => this.tot_lt_kernel(other),
+            (Comparison::LessOrEqual, true) => this.tot_le_kernel(other),
+            (Comparison::Greater, true) => this.tot_gt_kernel(other),
+            (Comparison::GreaterOrEqual, true) => this.tot_ge_kernel(other),
+            (Comparison::Equal, false) => this.tot_eq_kernel_broadcast(constant),
+            (Comparison::NotEqual, false) => this.tot_ne_kernel_broadcast(constant),
+            (Comparison::Less, false) => this.tot_lt_kernel_broadcast(constant),
+            (Comparison::LessOrEqual, false) => this.tot_le_kernel_broadcast(constant),
+            (Comparison::Greater, false) => this.tot_gt_kernel_broadcast(constant),
+            (Comparison::GreaterOrEqual, false) => this.tot_ge_kernel_broadcast(constant),
         }
     }
-    let result = match (one, other) {
-        _ if one.len() < other.len() => return compare(comparison.swapped(), other, one),
-        (Array::Bool(one), Array::Bool(other)) => kernel(comparison, one, other, &other.value(0)),
+    let result = match (this, other) {
+        _ if this.len() < other.len() => return compare(comparison.swapped(), other, this),
+        (Array::Bool(this), Array::Bool(other)) => kernel(comparison, this, other, &other.value(0)),
         // The Polars kernel uses SIMD only with a nightly compiler.
         (Array::Int(numbers), Array::Int(other)) if other.len() == 1 => {
             let (numbers, other) = (numbers.values(), other.value(0));
@@ -334,13 +334,15 @@ fn compare(comparison: Comparison, one: &Array, other: &Array) -> Array {
                 Comparison::GreaterOrEqual => bits(numbers, |number| *number >= other),
             }
         }
-        (Array::Int(one), Array::Int(other)) => kernel(comparison, one, other, &other.value(0)),
-        (Array::Wide(one), Array::Wide(other)) => kernel(comparison, one, other, &other.value(0)),
-        (Array::Float(one), Array::Float(other)) => kernel(comparison, one, other, &other.value(0)),
-        (Array::Text(one), Array::Text(other)) => kernel(comparison, one, other, other.value(0)),
+        (Array::Int(this), Array::Int(other)) => kernel(comparison, this, other, &other.value(0)),
+        (Array::Wide(this), Array::Wide(other)) => kernel(comparison, this, other, &other.value(0)),
+        (Array::Float(this), Array::Float(other)) => {
+            kernel(comparison, this, other, &other.value(0))
+        }
+        (Array::Text(this), Array::Text(other)) => kernel(comparison, this, other, other.value(0)),
         _ => unreachable!("both operands have the same type"),
     };
-    Array::bools(result).with_validity(both_valid(one, other))
+    Array::bools(result).with_validity(both_valid(this, other))
 }
 
 fn among(array: &Array, ty: Type, values: &[Value]) -> Bitmap {
@@ -349,7 +351,9 @@ fn among(array: &Array, ty: Type, values: &[Value]) -> Bitmap {
             let equal = values
                 .iter()
                 .map(|value| compare(Comparison::Equal, array, &Array::of(ty, [value])).truths());
-            equal.fold(Bitmap::new_zeroed(array.len()), |any, one| &any | &one)
+            equal.fold(Bitmap::new_zeroed(array.len()), |any, bitmap| {
+                &any | &bitmap
+            })
         }
         Array::Int(numbers) => bits(numbers.values(), |number| {
             values

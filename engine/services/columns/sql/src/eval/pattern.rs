@@ -29,7 +29,7 @@ pub(crate) struct Pattern {
 #[derive(Debug)]
 enum Matcher {
     /// The literal segments that `%` separates. There are at least two.
-    Pieces(Vec<Finder<'static>>),
+    Segments(Vec<Finder<'static>>),
     Regex(Regex),
 }
 
@@ -99,11 +99,12 @@ pub(super) fn compile(expression: &str, source: &str) -> Result<Regex> {
         .size_limit(MAX_REGEX_BYTES)
         .build()
         .map_err(|error| {
-            let why = error.to_string();
+            let reason = error.to_string();
             ErrorKind::Value.because(format!(
                 "invalid regular expression \"{}\": {}",
                 excerpt(source),
-                why.lines()
+                reason
+                    .lines()
                     .last()
                     .unwrap_or_default()
                     .trim_start_matches("error: ")
@@ -128,20 +129,20 @@ impl Pattern {
     }
 
     pub fn is_match(&self, text: &[u8]) -> bool {
-        let pieces = match &self.matcher {
+        let segments = match &self.matcher {
             Matcher::Regex(regex) => return regex.is_match(text),
-            Matcher::Pieces(pieces) => pieces,
+            Matcher::Segments(segments) => segments,
         };
-        let (first, last) = (pieces[0].needle(), pieces[pieces.len() - 1].needle());
+        let (first, last) = (segments[0].needle(), segments[segments.len() - 1].needle());
         let within = text
             .strip_prefix(first)
             .and_then(|rest| rest.strip_suffix(last));
         within
             .and_then(|within| {
-                pieces[1..pieces.len() - 1]
+                segments[1..segments.len() - 1]
                     .iter()
-                    .try_fold(within, |rest, piece| {
-                        Some(&rest[piece.find(rest)? + piece.needle().len()..])
+                    .try_fold(within, |rest, segment| {
+                        Some(&rest[segment.find(rest)? + segment.needle().len()..])
                     })
             })
             .is_some()
@@ -159,7 +160,7 @@ impl Pattern {
 }
 
 fn like(source: &str, escape: Option<char>, flags: &str) -> Result<Matcher> {
-    let (mut expression, mut pieces, mut is_plain) =
+    let (mut expression, mut segments, mut is_plain) =
         (format!("{flags}^"), vec![String::new()], flags.is_empty());
     let mut letters = source.chars();
     while let Some(mut letter) = letters.next() {
@@ -171,7 +172,7 @@ fn like(source: &str, escape: Option<char>, flags: &str) -> Result<Matcher> {
             }
             '%' => {
                 expression += ".*";
-                pieces.push(String::new());
+                segments.push(String::new());
                 continue;
             }
             '_' => {
@@ -182,13 +183,13 @@ fn like(source: &str, escape: Option<char>, flags: &str) -> Result<Matcher> {
             _ => {}
         }
         expression += &regex::escape(&letter.to_string());
-        pieces.last_mut().expect("there is one").push(letter);
+        segments.last_mut().expect("there is one").push(letter);
     }
-    Ok(match is_plain && pieces.len() > 1 {
-        true => Matcher::Pieces(
-            pieces
+    Ok(match is_plain && segments.len() > 1 {
+        true => Matcher::Segments(
+            segments
                 .iter()
-                .map(|piece| Finder::new(piece).into_owned())
+                .map(|segment| Finder::new(segment).into_owned())
                 .collect(),
         ),
         false => Matcher::Regex(regex(&(expression + "$"))?),

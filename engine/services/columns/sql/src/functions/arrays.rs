@@ -47,7 +47,10 @@ pub(super) const ALL: &[Function] = &[
         .making_nulls(),
     function(":array_contains", &[ARRAY, ARRAY], Bool, |c| {
         let own = present(c, 0)?;
-        Ok(c.list(1)?.iter().all(|wanted| own.contains(wanted)).into())
+        Ok(c.list(1)?
+            .iter()
+            .all(|element| own.contains(element))
+            .into())
     }),
     function(":array_overlaps", &[ARRAY, ARRAY], Bool, |c| {
         Ok((!present(c, 0)?.is_disjoint(&present(c, 1)?)).into())

@@ -2,7 +2,7 @@
 
 use super::{Call, Function, Takes, function};
 use crate::{
-    Result, Subtype, Type, Value, eval::division_by_zero, numeric::places, scale::untagged,
+    Result, Subtype, Type, Value, eval::division_by_zero, numeric::scales, scale::untagged,
     types::power,
 };
 use ethnum::I256;
@@ -49,11 +49,11 @@ pub(super) const ALL: &[Function] =
         })
         .refined(Subtype::Numeric),
         function("pg:scale", &[Takes::Number], Type::Int32, |c| {
-            Ok(places(&digits(c)).0.into())
+            Ok(scales(&digits(c)).0.into())
         })
         .keeping_scale(),
         function("pg:min_scale", &[Takes::Number], Type::Int32, |c| {
-            Ok(places(&digits(c)).1.into())
+            Ok(scales(&digits(c)).1.into())
         }),
     ];
 
@@ -84,7 +84,7 @@ fn truncated(call: &mut Call) -> Result<Value> {
 
     // The first digit that does not fit shows whether it has been rounded away from zero.
     let mantissa = text.split(['e', 'E']).next().unwrap_or_default();
-    let excess = places(&text).0 - i64::from(call.result.scale());
+    let excess = scales(&text).0 - i64::from(call.result.scale());
     let mut digits = mantissa.bytes().rev().filter(u8::is_ascii_digit);
     let is_rounded_up = excess > 0 && digits.nth(excess as usize - 1) >= Some(b'5');
     Ok(Value::Int(
@@ -147,14 +147,14 @@ fn leading_digit((number, scale): (i128, i32)) -> (i32, i128) {
 }
 
 /// Returns the decimal places of a number, without the groups of four zeros that pad an earlier quotient.
-fn used_places(call: &Call, at: usize) -> i32 {
+fn used_decimals(call: &Call, at: usize) -> i32 {
     if call.subtypes[at] == Subtype::Numeric {
         return shown_scale(call, at);
     }
     let (number, scale) = operand(call, at);
     let mut shorter = (SIGNIFICANT_DIGITS..scale).step_by(4);
     shorter
-        .find(|places| number % power((scale - places) as u8) == 0)
+        .find(|decimals| number % power((scale - decimals) as u8) == 0)
         .unwrap_or(scale)
 }
 
@@ -165,25 +165,25 @@ fn quotient(call: &mut Call) -> Result<Value> {
     if divisor.0 == 0 {
         return Err(division_by_zero());
     }
-    let (one, other) = (leading_digit(dividend), leading_digit(divisor));
-    let position = one.0 - other.0 - i32::from(one.1 <= other.1);
+    let (this, other) = (leading_digit(dividend), leading_digit(divisor));
+    let position = this.0 - other.0 - i32::from(this.1 <= other.1);
     let scale = i32::from(call.result.scale());
-    let places = (SIGNIFICANT_DIGITS - 4 * position)
-        .max(used_places(call, 0))
-        .max(used_places(call, 1))
+    let decimals = (SIGNIFICANT_DIGITS - 4 * position)
+        .max(used_decimals(call, 0))
+        .max(used_decimals(call, 1))
         .min(scale);
 
-    let digits = places - dividend.1 + divisor.1;
+    let digits = decimals - dividend.1 + divisor.1;
     let quotient = divide(dividend.0.into(), divisor.0.into(), digits)
-        .and_then(|quotient| quotient.checked_mul(power((scale - places) as u8)));
-    Ok(tagged(call, quotient, places))
+        .and_then(|quotient| quotient.checked_mul(power((scale - decimals) as u8)));
+    Ok(tagged(call, quotient, decimals))
 }
 
 fn product(call: &mut Call) -> Result<Value> {
-    let (one, other) = (operand(call, 0), operand(call, 1));
-    let digits = i32::from(call.result.scale()) - one.1 - other.1;
+    let (this, other) = (operand(call, 0), operand(call, 1));
+    let digits = i32::from(call.result.scale()) - this.1 - other.1;
     let product = divide(
-        I256::new(one.0).wrapping_mul(other.0.into()),
+        I256::new(this.0).wrapping_mul(other.0.into()),
         I256::ONE,
         digits,
     );

@@ -122,7 +122,7 @@ pub(super) const ALL: &[Function] = &[
             (own @ Json::Array(_), scalar @ (Json::Literal(_) | Json::String(_))) => {
                 own.contains(&Json::Array(vec![scalar]))
             }
-            (own, wanted) => own.contains(&wanted),
+            (own, candidate) => own.contains(&candidate),
         }
         .into())
     }),
@@ -202,11 +202,11 @@ fn members(text: &str) -> Result<Vec<(String, &str)>> {
 }
 
 /// Resolves an index, which counts from the end if it is negative.
-fn index(place: i128, length: usize) -> Option<usize> {
-    usize::try_from(if place < 0 {
-        length as i128 + place
+fn index(position: i128, length: usize) -> Option<usize> {
+    usize::try_from(if position < 0 {
+        length as i128 + position
     } else {
-        place
+        position
     })
     .ok()
     .filter(|at| *at < length)
@@ -215,9 +215,8 @@ fn index(place: i128, length: usize) -> Option<usize> {
 /// Returns an object's member for a name, or an array's element for a number.
 pub(super) fn member<'j>(text: &'j str, key: &Value) -> Option<&'j str> {
     match key {
-        Value::Int(place) => {
-            json::elements(text).and_then(|elements| Some(elements[index(*place, elements.len())?]))
-        }
+        Value::Int(position) => json::elements(text)
+            .and_then(|elements| Some(elements[index(*position, elements.len())?])),
         name => json::members(text)?
             .into_iter()
             .rfind(|(own, _)| own.as_bytes() == name.bytes())
@@ -256,8 +255,8 @@ fn has_keys(call: &Call) -> Result<Vec<bool>> {
         Json::Array(elements) => elements.into_iter().filter_map(string).collect(),
         scalar => string(scalar).into_iter().collect(),
     };
-    let wanted = call.list(1)?.into_iter().filter(|name| !name.is_null());
-    Ok(wanted
+    let requested = call.list(1)?.into_iter().filter(|name| !name.is_null());
+    Ok(requested
         .map(|name| keys.iter().any(|key| key.as_bytes() == name.bytes()))
         .collect())
 }
@@ -272,8 +271,8 @@ fn concat(call: &mut Call) -> Result<Value> {
         }
     };
     Ok(match (parsed(call, 0)?, parsed(call, 1)?) {
-        (Json::Object(one), Json::Object(other)) => Json::object([one, other].concat()),
-        (one, other) => Json::Array([elements(one), elements(other)].concat()),
+        (Json::Object(this), Json::Object(other)) => Json::object([this, other].concat()),
+        (this, other) => Json::Array([elements(this), elements(other)].concat()),
     }
     .into())
 }
@@ -285,7 +284,7 @@ fn remove(call: &mut Call) -> Result<Value> {
     };
     let mut json = parsed(call, 0)?;
     match (&mut json, &call.values[1]) {
-        (Json::Array(elements), Value::Int(place)) => drop(index(*place, elements.len()).map(|at| elements.remove(at))),
+        (Json::Array(elements), Value::Int(position)) => drop(index(*position, elements.len()).map(|at| elements.remove(at))),
         (Json::Array(elements), _) => elements.retain(|element| !matches!(element, Json::String(text) if keys.contains(&text.as_str().into()))),
         (Json::Object(members), Value::Text(_)) => members.retain(|(name, _)| !keys.contains(&name.as_str().into())),
         _ => return invalid("cannot delete from a JSON scalar, or by index from an object"),
@@ -336,14 +335,14 @@ fn edit_at(json: &mut Json, path: &[Value], change: Edit) -> Result<()> {
             _ => {}
         },
         Json::Array(elements) => {
-            let place = Int32.read(&key.text())?.int();
-            match (index(place, elements.len()), rest, change) {
+            let position = Int32.read(&key.text())?.int();
+            match (index(position, elements.len()), rest, change) {
                 (Some(at), [], Edit::Remove) => drop(elements.remove(at)),
                 (Some(at), [], Edit::Replace(value) | Edit::Put(value)) => elements[at] = value,
                 (Some(at), [], Edit::Insert(value, offset)) => elements.insert(at + offset, value),
                 (Some(at), _, change) => edit_at(&mut elements[at], rest, change)?,
                 (None, [], Edit::Put(value) | Edit::Insert(value, _)) => {
-                    elements.insert(if place < 0 { 0 } else { elements.len() }, value)
+                    elements.insert(if position < 0 { 0 } else { elements.len() }, value)
                 }
                 _ => {}
             }
@@ -356,11 +355,11 @@ fn edit_at(json: &mut Json, path: &[Value], change: Edit) -> Result<()> {
 /// Removes the members that are null, at every level. The depth must have been checked.
 fn without_nulls(text: &str) -> String {
     if let Some(members) = json::members(text) {
-        let kept = members.into_iter().filter(|(_, value)| *value != "null");
-        let kept: Vec<_> = kept
+        let retained = members.into_iter().filter(|(_, value)| *value != "null");
+        let retained: Vec<_> = retained
             .map(|(name, value)| format!("{}:{}", json::quoted(&name), without_nulls(value)))
             .collect();
-        return format!("{{{}}}", kept.join(","));
+        return format!("{{{}}}", retained.join(","));
     }
     json::elements(text).map_or(text.to_owned(), |elements| {
         format!(

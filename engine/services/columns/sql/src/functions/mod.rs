@@ -105,7 +105,7 @@ const fn function(
 
 impl Function {
     pub fn find(name: &str) -> Option<&'static Function> {
-        Function::all().find(|function| function.names.split(' ').any(|one| one == name))
+        Function::all().find(|function| function.names.split(' ').any(|alias| alias == name))
     }
 
     pub fn all() -> impl Iterator<Item = &'static Function> {

@@ -119,11 +119,11 @@ pub(super) const ALL: &[Function] = &[
         Ok((c.int(0) ^ c.int(1)).into())
     }),
     function("gcd", &[INT, INT], Int64, |c| {
-        let (mut one, mut other) = (c.values[0].int().abs(), c.values[1].int().abs());
+        let (mut this, mut other) = (c.values[0].int().abs(), c.values[1].int().abs());
         while other != 0 {
-            (one, other) = (other, one % other);
+            (this, other) = (other, this % other);
         }
-        Ok(Value::Int(one))
+        Ok(Value::Int(this))
     }),
     function(":whole", &[FLOAT], Int64, |c| {
         match c.float(0).fract() == 0.0 {
@@ -152,14 +152,14 @@ pub(super) const ALL: &[Function] = &[
 ];
 
 /// Returns the first of the largest or smallest arguments that are not null.
-fn extreme(call: &Call, wanted: Ordering) -> Value {
-    let order = |one: &Value, other: &Value| match (one, other) {
-        (Value::Int(one), Value::Int(other)) => untagged(*one).cmp(&untagged(*other)),
-        _ => one.cmp(other),
+fn extreme(call: &Call, ordering: Ordering) -> Value {
+    let order = |this: &Value, other: &Value| match (this, other) {
+        (Value::Int(this), Value::Int(other)) => untagged(*this).cmp(&untagged(*other)),
+        _ => this.cmp(other),
     };
     let values = call.values.iter().filter(|value| !value.is_null());
     let best = values.reduce(|best, value| {
-        if order(value, best) == wanted {
+        if order(value, best) == ordering {
             value
         } else {
             best

@@ -318,9 +318,12 @@ fn slice(bytes: &[u8], start: i64, end: i64) -> &[u8] {
 /// Returns the range from the first to the last byte that the second argument does not contain.
 fn untrimmed(call: &Call) -> std::ops::Range<usize> {
     let bytes = call.values[0].bytes();
-    let is_kept = |byte: &u8| !call.values[1].bytes().contains(byte);
-    bytes.iter().position(is_kept).unwrap_or(bytes.len())
-        ..bytes.iter().rposition(is_kept).map_or(0, |last| last + 1)
+    let is_retained = |byte: &u8| !call.values[1].bytes().contains(byte);
+    bytes.iter().position(is_retained).unwrap_or(bytes.len())
+        ..bytes
+            .iter()
+            .rposition(is_retained)
+            .map_or(0, |last| last + 1)
 }
 
 fn array_fill(call: &mut Call) -> Result<Value> {

@@ -133,8 +133,8 @@ fn to_number(call: &mut Call) -> Result<Value> {
 fn fill(template: &str, digits: &str) -> String {
     let zeros = template.find('0').unwrap_or(template.len());
     let (mut digits, mut filled) = (digits.chars().rev().peekable(), Vec::new());
-    for (at, place) in template.char_indices().rev() {
-        match place {
+    for (at, symbol) in template.char_indices().rev() {
+        match symbol {
             _ if digits.peek().is_none() && at < zeros => break,
             ',' => filled.push(','),
             _ => filled.push(digits.next().unwrap_or('0')),

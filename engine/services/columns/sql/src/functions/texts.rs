@@ -36,12 +36,16 @@ pub(super) const ALL: &[Function] = &[
     )
     .optional(1),
     function("left", &[TEXT, INT], Text, |c| {
-        Ok(c.text(0).chars().take(kept(c)).collect::<String>().into())
+        Ok(c.text(0)
+            .chars()
+            .take(retained_chars(c))
+            .collect::<String>()
+            .into())
     }),
     function("right", &[TEXT, INT], Text, |c| {
         Ok(c.text(0)
             .chars()
-            .skip((count(&c.text(0)) as usize).saturating_sub(kept(c)))
+            .skip((count(&c.text(0)) as usize).saturating_sub(retained_chars(c)))
             .collect::<String>()
             .into())
     }),
@@ -252,7 +256,7 @@ fn substring(call: &mut Call) -> Result<Value> {
 }
 
 /// Returns the number of characters that `left` and `right` keep.
-fn kept(call: &Call) -> usize {
+fn retained_chars(call: &Call) -> usize {
     usize::try_from(call.int(1))
         .unwrap_or_else(|_| (count(&call.text(0)) + call.int(1)).max(0) as usize)
 }
@@ -296,13 +300,13 @@ fn split_part(call: &mut Call) -> Result<Value> {
     } else {
         text.split(&*separator).collect()
     };
-    let place = match number {
+    let position = match number {
         0 => return invalid("split_part field position must not be zero"),
         1.. => number - 1,
         _ => parts.len() as i64 + number,
     };
     Ok(parts
-        .get(place as usize)
+        .get(position as usize)
         .copied()
         .unwrap_or_default()
         .into())
@@ -352,17 +356,17 @@ fn regexp_part(call: &mut Call, group: usize) -> Result<Value> {
 }
 
 fn regexp_replace(call: &mut Call) -> Result<Value> {
-    let most = if call.text_or(3, "").contains('g') {
+    let limit = if call.text_or(3, "").contains('g') {
         usize::MAX
     } else {
         1
     };
     let (regex, values) = call.regex(&flagged(call, 3)?)?;
     let (text, mut result, mut done) = (values[0].bytes(), Vec::new(), 0);
-    for groups in regex.captures_iter(text).take(most) {
-        let whole = groups.get_match();
-        result.extend(&text[done..whole.start()]);
-        done = whole.end();
+    for groups in regex.captures_iter(text).take(limit) {
+        let full_match = groups.get_match();
+        result.extend(&text[done..full_match.start()]);
+        done = full_match.end();
         let mut written = values[2].bytes().iter();
         while let Some(byte) = written.next() {
             match (*byte == b'\\').then(|| written.next()).flatten() {
@@ -371,7 +375,7 @@ fn regexp_replace(call: &mut Call) -> Result<Value> {
                         .get(usize::from(digit - b'0'))
                         .map_or(&[][..], |group| group.as_bytes()),
                 ),
-                Some(b'&') => result.extend(whole.as_bytes()),
+                Some(b'&') => result.extend(full_match.as_bytes()),
                 Some(b'\\') | None => result.push(*byte),
                 Some(other) => result.extend([*byte, *other]),
             }

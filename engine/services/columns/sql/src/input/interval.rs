@@ -189,7 +189,7 @@ impl Parts {
     }
 
     /// Drops the fields after the last of a qualifier, and rounds the seconds to a number of decimal places.
-    pub fn truncated(self, last: &str, places: u32) -> Parts {
+    pub fn truncated(self, last: &str, scale: u32) -> Parts {
         let micros = |unit: i64| self.micros - self.micros % i128::from(unit);
         match last {
             "year" => Parts {
@@ -210,7 +210,7 @@ impl Parts {
                 ..self
             },
             _ => {
-                let unit = 10i128.pow(6u32.saturating_sub(places));
+                let unit = 10i128.pow(6u32.saturating_sub(scale));
                 Parts {
                     micros: crate::eval::round_division(self.micros, unit) * unit,
                     ..self

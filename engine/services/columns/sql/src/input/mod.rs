@@ -69,10 +69,11 @@ pub(crate) fn unescape_bytes(text: &str) -> Option<Vec<u8>> {
 }
 
 /// Splits off the longest prefix whose characters all satisfy a predicate.
-pub(crate) fn take_while<'t>(text: &mut &'t str, is_wanted: impl Fn(char) -> bool) -> &'t str {
-    let (taken, rest) = text.split_at(text.find(|letter| !is_wanted(letter)).unwrap_or(text.len()));
+pub(crate) fn take_while<'t>(text: &mut &'t str, predicate: impl Fn(char) -> bool) -> &'t str {
+    let (prefix, rest) =
+        text.split_at(text.find(|letter| !predicate(letter)).unwrap_or(text.len()));
     *text = rest;
-    taken
+    prefix
 }
 
 /// Parses digits without a sign.

@@ -15,29 +15,29 @@ pub(super) const USUAL: f64 = 0.25;
 const GENERATED: f64 = 100.0;
 
 fn sample(table: &Table) -> impl Iterator<Item = usize> {
-    let pieces = table.rows.pieces();
-    let count = pieces.min(SAMPLE);
-    (0..count).map(move |at| at * (pieces - 1) / (count - 1).max(1))
+    let row_groups = table.rows.pieces();
+    let count = row_groups.min(SAMPLE);
+    (0..count).map(move |at| at * (row_groups - 1) / (count - 1).max(1))
 }
 
 fn table_rows(table: &Table) -> f64 {
-    let (sampled, pieces) = (
+    let (sampled, row_groups) = (
         sample(table)
-            .map(|piece| table.rows.rows(piece))
+            .map(|row_group| table.rows.rows(row_group))
             .sum::<usize>(),
         table.rows.pieces(),
     );
-    sampled as f64 * pieces as f64 / pieces.clamp(1, SAMPLE) as f64
+    sampled as f64 * row_groups as f64 / row_groups.clamp(1, SAMPLE) as f64
 }
 
 /// Returns the minimum and maximum of an integer column in the sample.
 fn span(table: &Table, column: usize) -> Option<(f64, f64)> {
-    let zones = sample(table).filter_map(|piece| table.rows.zone(piece, column));
+    let zones = sample(table).filter_map(|row_group| table.rows.zone(row_group, column));
     let spans = zones.filter_map(|zone| match (zone.least, zone.most) {
-        (Value::Int(least), Value::Int(most)) => Some((least as f64, most as f64)),
+        (Value::Int(min), Value::Int(max)) => Some((min as f64, max as f64)),
         _ => None,
     });
-    spans.reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)))
+    spans.reduce(|left, other| (left.0.min(other.0), left.1.max(other.1)))
 }
 
 pub(crate) fn rows(plan: &Plan) -> f64 {
@@ -51,7 +51,7 @@ pub(crate) fn rows(plan: &Plan) -> f64 {
         | Plan::Window(input, ..)
         | Plan::Sort(input, ..)
         | Plan::Apply(input, ..) => rows(input),
-        Plan::Limit(input, _, most) => rows(input).min(*most as f64),
+        Plan::Limit(input, _, limit) => rows(input).min(*limit as f64),
         Plan::Union(inputs, _) => inputs.iter().map(rows).sum(),
         Plan::Shared(shared, _) => shared.optimized().1,
         Plan::Recursive(query) => rows(&query.start) * GENERATED,
@@ -109,9 +109,9 @@ fn share_of_all(conditions: &[Expr], span: Span<'_>) -> f64 {
 fn share(condition: &Expr, span: Span<'_>) -> f64 {
     if let Some((id, comparison, value)) = condition.bound() {
         let (equal, below) = match span(id) {
-            Some((least, most)) => (
-                1.0 / (most - least + 1.0),
-                ((value.int() as f64 - least) / (most - least + 1.0)).clamp(0.0, 1.0),
+            Some((min, max)) => (
+                1.0 / (max - min + 1.0),
+                ((value.int() as f64 - min) / (max - min + 1.0)).clamp(0.0, 1.0),
             ),
             None => (USUAL / 2.0, 0.5),
         };
@@ -150,8 +150,7 @@ pub(super) fn origin(plan: &Plan, id: Id) -> Option<Origin> {
             );
             Some(Origin {
                 rows,
-                distinct: span(table, column)
-                    .map_or(rows, |(least, most)| rows.min(most - least + 1.0)),
+                distinct: span(table, column).map_or(rows, |(min, max)| rows.min(max - min + 1.0)),
             })
         }
         Plan::Project(input, columns) | Plan::Aggregate(input, columns, _) => origin(
@@ -182,7 +181,7 @@ pub(super) fn joined<'a>(
     on: impl IntoIterator<Item = &'a Expr>,
     origin: &dyn Fn(Id) -> Option<Origin>,
 ) -> f64 {
-    let (mut keys, mut most_keys, mut others) = (1.0, 1.0f64, 1.0);
+    let (mut keys, mut max_keys, mut others) = (1.0, 1.0f64, 1.0);
     for condition in on {
         let Some(sides) = condition.arguments_of(&Op::Compare(Comparison::Equal)) else {
             others *= USUAL;
@@ -192,10 +191,10 @@ pub(super) fn joined<'a>(
             rows: left.min(right),
             distinct: left.min(right),
         };
-        let [one, other] =
+        let [this, other] =
             [&sides[0], &sides[1]].map(|side| side.column().and_then(origin).unwrap_or(unknown));
-        keys *= one.distinct.min(other.distinct);
-        most_keys = most_keys.max(one.rows.min(other.rows));
+        keys *= this.distinct.min(other.distinct);
+        max_keys = max_keys.max(this.rows.min(other.rows));
     }
-    (left * right * others / f64::min(keys, most_keys).max(1.0)).max(1.0)
+    (left * right * others / f64::min(keys, max_keys).max(1.0)).max(1.0)
 }

@@ -68,15 +68,15 @@ pub(super) fn order(plan: Plan, above: Vec<Expr>) -> Plan {
     }
     while inputs.len() > 1 {
         let cost = |(first, second): (usize, usize)| {
-            let (one, other) = (&inputs[first], &inputs[second]);
+            let (left, other) = (&inputs[first], &inputs[second]);
             let on = || {
                 open.iter()
-                    .filter(|(parts, _)| parts & !(one.parts | other.parts) == 0)
+                    .filter(|(parts, _)| parts & !(left.parts | other.parts) == 0)
                     .map(|(_, condition)| condition)
             };
             (
                 on().next().is_none(),
-                estimate::joined(one.rows, other.rows, on(), &|id| origins.get(&id).copied()),
+                estimate::joined(left.rows, other.rows, on(), &|id| origins.get(&id).copied()),
                 first,
                 second,
             )
@@ -85,14 +85,14 @@ pub(super) fn order(plan: Plan, above: Vec<Expr>) -> Plan {
             (0..inputs.len()).flat_map(|second| (0..second).map(move |first| (first, second)));
         let best = pairs
             .map(cost)
-            .min_by(|one, other| one.0.cmp(&other.0).then(one.1.total_cmp(&other.1)));
+            .min_by(|left, other| left.0.cmp(&other.0).then(left.1.total_cmp(&other.1)));
         let (_, rows, first, second) = best.expect("there are two inputs");
-        let (other, one) = (inputs.remove(second), inputs.remove(first));
-        let parts = one.parts | other.parts;
-        let (large, small) = if one.rows >= other.rows {
-            (one, other)
+        let (other, left) = (inputs.remove(second), inputs.remove(first));
+        let parts = left.parts | other.parts;
+        let (large, small) = if left.rows >= other.rows {
+            (left, other)
         } else {
-            (other, one)
+            (other, left)
         };
         inputs.push(Input {
             plan: large
@@ -106,8 +106,8 @@ pub(super) fn order(plan: Plan, above: Vec<Expr>) -> Plan {
 }
 
 /// Removes and returns the conditions that reference only these inputs.
-fn take(open: &mut Vec<(u128, Expr)>, there: u128) -> Vec<Expr> {
-    open.extract_if(.., |(parts, _)| *parts & !there == 0)
+fn take(open: &mut Vec<(u128, Expr)>, available: u128) -> Vec<Expr> {
+    open.extract_if(.., |(parts, _)| *parts & !available == 0)
         .map(|(_, condition)| condition)
         .collect()
 }

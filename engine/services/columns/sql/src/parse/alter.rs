@@ -28,7 +28,7 @@ impl Reader<'_> {
     pub(super) fn alter(&mut self) -> Result<Command> {
         let is_schema = self.takes("SCHEMA");
         if !is_schema && self.relation_kind().is_none() {
-            return self.refuse_object("ALTER");
+            return self.reject_object("ALTER");
         }
         let if_absent = self.if_absent();
         self.takes("ONLY");
@@ -41,7 +41,7 @@ impl Reader<'_> {
             )));
         }
         if is_schema {
-            return self.refuse_object("ALTER SCHEMA ...");
+            return self.reject_object("ALTER SCHEMA ...");
         }
 
         if self.takes("UPDATE") {
@@ -61,7 +61,7 @@ impl Reader<'_> {
 
     /// Parses one clause. A new column with constraints makes several changes.
     fn table_changes(&mut self, table: &Name) -> Result<Vec<TableChange>> {
-        self.refuse(&[
+        self.reject(&[
             "ADD INDEX",
             "DROP PARTITION",
             "MODIFY COLUMN",
@@ -121,7 +121,7 @@ impl Reader<'_> {
             self.expect("TO")?;
             Alteration::Rename(old, self.word()?)
         } else {
-            return self.refuse_object("ALTER TABLE ...");
+            return self.reject_object("ALTER TABLE ...");
         };
         Ok(TableChange::Basic(alteration))
     }
@@ -152,7 +152,7 @@ impl Reader<'_> {
             };
             TableChange::SetType(column, ty, Box::new(Write::new(table.clone(), update)))
         } else {
-            return self.refuse_object("ALTER COLUMN ...");
+            return self.reject_object("ALTER COLUMN ...");
         })
     }
 
@@ -182,7 +182,7 @@ impl Reader<'_> {
             .then_some(RelationKind::Index)
             .or_else(|| self.relation_kind())
         else {
-            return self.refuse_object("DROP");
+            return self.reject_object("DROP");
         };
         let (if_absent, names) = (self.if_absent(), self.list(Reader::name)?);
         let cascades = self.takes("CASCADE");

@@ -215,7 +215,7 @@ fn mark_join(tokens: &mut Tokens) {
         .count();
     let mut words = tokens.split_off(tokens.len() - count);
     words.retain(|token| !is_word(&token.token, "GLOBAL") && !is_word(&token.token, "ALL"));
-    let has = |wanted| words.iter().any(|token| is_word(&token.token, wanted));
+    let has = |keyword| words.iter().any(|token| is_word(&token.token, keyword));
     let replacement: &[&str] = match (has("ANY"), has("ASOF"), has("LEFT")) {
         _ if has("RIGHT") || has("FULL") => &[],
         (true, false, false) => &["GLOBAL"],

@@ -36,16 +36,20 @@ impl Reader<'_> {
         let name = self.word()?;
         // Every cursor reads a snapshot, and moves only forward.
         while self.takes("INSENSITIVE") || self.takes("ASENSITIVE") || self.takes("NO SCROLL") {}
-        self.refuse(&["SCROLL", "BINARY"])?;
+        self.reject(&["SCROLL", "BINARY"])?;
         self.expect("CURSOR")?;
-        let is_held = !self.takes("WITHOUT HOLD") && self.takes("WITH HOLD");
+        let is_holdable = !self.takes("WITHOUT HOLD") && self.takes("WITH HOLD");
         self.expect("FOR")?;
-        Ok(ConnectionCommand::Declare(name, self.select()?, is_held))
+        Ok(ConnectionCommand::Declare(
+            name,
+            self.select()?,
+            is_holdable,
+        ))
     }
 
     /// Parses a direction and a cursor. Returns the name and the number of rows.
     fn cursor_rows(&mut self) -> Result<(String, usize)> {
-        self.refuse(&["PRIOR", "FIRST", "LAST", "ABSOLUTE", "RELATIVE", "BACKWARD"])?;
+        self.reject(&["PRIOR", "FIRST", "LAST", "ABSOLUTE", "RELATIVE", "BACKWARD"])?;
         let _ = self.takes("NEXT") || self.takes("FORWARD");
         let rows = if self.takes("ALL") {
             usize::MAX
@@ -62,7 +66,7 @@ impl Reader<'_> {
     }
 
     fn prepare(&mut self) -> Result<ConnectionCommand> {
-        self.refuse(&["TRANSACTION"])?;
+        self.reject(&["TRANSACTION"])?;
         let name = self.word()?;
         let types = match self.sees_parenthesis() {
             true => self.enclosed(|reader| {
@@ -71,7 +75,7 @@ impl Reader<'_> {
             false => Vec::new(),
         };
         self.expect("AS")?;
-        self.refuse(&["PREPARE"])?;
+        self.reject(&["PREPARE"])?;
         match self.command()? {
             command @ (Command::Write(_) | Command::Basic(Statement::Query(_))) => {
                 Ok(ConnectionCommand::Prepare(name, types, Arc::new(command)))

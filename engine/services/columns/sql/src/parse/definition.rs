@@ -39,7 +39,7 @@ impl Reader<'_> {
     }
 
     /// Rejects a statement as unsupported, naming its first words.
-    pub(super) fn refuse_object<T>(&self, verb: &str) -> Result<T> {
+    pub(super) fn reject_object<T>(&self, verb: &str) -> Result<T> {
         Err(Error::unsupported(format!(
             "{verb} {}",
             self.parser
@@ -80,7 +80,7 @@ impl Reader<'_> {
         };
         let kinds = ["TABLE", "VIEW", "MATERIALIZED VIEW", "SEQUENCE"];
         let Some(kind) = kinds.into_iter().find(|kind| self.takes(kind)) else {
-            return self.refuse_object("CREATE");
+            return self.reject_object("CREATE");
         };
         let if_there = if replaces {
             IfThere::Replace
@@ -110,7 +110,7 @@ impl Reader<'_> {
         let table = self.name()?;
         self.takes("USING btree");
         let key = Constraint::Key(name, KeyKind::Index, self.key_columns()?);
-        self.refuse(&["WHERE", "NULLS NOT DISTINCT"])?;
+        self.reject(&["WHERE", "NULLS NOT DISTINCT"])?;
         Ok(Command::Alter(
             table,
             IfAbsent::Fail,
@@ -213,7 +213,7 @@ impl Reader<'_> {
         if self.takes("ENGINE") {
             let _ = self.parser.consume_token(&Token::Eq);
             if !self.takes("Atomic") && !self.takes("Ordinary") {
-                return self.refuse_object("the database engine");
+                return self.reject_object("the database engine");
             }
         }
         if self.takes("COMMENT") {
@@ -230,7 +230,7 @@ impl Reader<'_> {
             }
             options.like = Some((self.name()?, self.takes("INCLUDING ALL")));
             return self
-                .refuse(&["INCLUDING", "EXCLUDING"])
+                .reject(&["INCLUDING", "EXCLUDING"])
                 .map_err(|error| error.at("LIKE supports only INCLUDING ALL"));
         }
         if self.sees_constraint() {
@@ -268,7 +268,7 @@ impl Reader<'_> {
         let constraint = if self.takes("PRIMARY KEY") {
             Constraint::Key(name, KeyKind::Primary, columns(self)?)
         } else if self.takes("UNIQUE") {
-            self.refuse(&["NULLS NOT DISTINCT"])?;
+            self.reject(&["NULLS NOT DISTINCT"])?;
             Constraint::Key(name, KeyKind::Unique, columns(self)?)
         } else if self.takes("CHECK") {
             let mut condition =
@@ -301,7 +301,7 @@ impl Reader<'_> {
         if !matches!(constraint, Constraint::Unenforced) {
             // A deferred key can hold duplicates between statements, so it is not checked.
             is_enforced = !self.sees("DEFERRABLE") && !self.sees("INITIALLY DEFERRED");
-            self.refuse(&["NOT VALID"])?;
+            self.reject(&["NOT VALID"])?;
         }
         while timing
             .iter()
@@ -380,7 +380,7 @@ impl Reader<'_> {
         } else if self.takes("WITH") {
             create.history = Some(self.history()?);
         } else if !self.takes("ON COMMIT PRESERVE ROWS") {
-            self.refuse(&[
+            self.reject(&[
                 "TTL",
                 "PARTITION BY",
                 "LIKE",
@@ -513,7 +513,7 @@ impl Reader<'_> {
                 nullable &= !matches!(constraint, Constraint::Key(_, KeyKind::Primary, _));
                 constraints.push(constraint);
             } else {
-                self.refuse(&[
+                self.reject(&[
                     "COLLATE",
                     "MATERIALIZED",
                     "ALIAS",

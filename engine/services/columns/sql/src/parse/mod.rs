@@ -46,19 +46,20 @@ impl From<ParserError> for Error {
     fn from(error: ParserError) -> Error {
         match error {
             ParserError::TokenizerError(message) | ParserError::ParserError(message) => {
-                let (what, place) = message.rsplit_once(" at Line: ").unwrap_or((&message, ""));
-                let place = place
+                let (description, location) =
+                    message.rsplit_once(" at Line: ").unwrap_or((&message, ""));
+                let location = location
                     .split_once(", Column: ")
                     .map_or(String::new(), |(line, column)| {
                         format!(" at line {line}, column {column}")
                     });
-                let what = what
+                let description = description
                     .replace("Expected:", "expected")
                     .replace("found: EOF", "found end of input")
                     .replace("found:", "found");
                 ErrorKind::Syntax.because(format!(
-                    "syntax error{place}: {}",
-                    what.chars().take(200).collect::<String>()
+                    "syntax error{location}: {}",
+                    description.chars().take(200).collect::<String>()
                 ))
             }
             ParserError::RecursionLimitExceeded => too_deep(),
@@ -115,7 +116,7 @@ pub fn parse_in(text: &str, dialect: Dialect, database: Option<&str>) -> Result<
 
 /// Parses a table name as it would appear in a statement.
 pub fn parse_name(text: &str) -> Result<Name> {
-    Reader::whole(text, Reader::name)
+    Reader::parse_all(text, Reader::name)
 }
 
 /// Parses a type name.
@@ -125,14 +126,14 @@ pub fn parse_type(text: &str) -> Result<Type> {
 
 /// Parses a type name, and keeps its refinement.
 pub fn parse_sql_type(text: &str) -> Result<SqlType> {
-    Reader::whole(text, |reader| {
+    Reader::parse_all(text, |reader| {
         Ok(type_of(&reader.parser.parse_data_type()?)?.0)
     })
 }
 
 /// Parses the parts of a qualified name.
 pub(crate) fn parse_identifiers(text: &str) -> Result<Vec<String>> {
-    let name = Reader::whole(text, |reader| Ok(reader.parser.parse_object_name(false)?))?;
+    let name = Reader::parse_all(text, |reader| Ok(reader.parser.parse_object_name(false)?))?;
     Ok(identifiers(&name)
         .map(|part| Dialect::Postgres.fold(part))
         .collect())
@@ -167,7 +168,7 @@ pub fn rename_column(text: &str, dialect: Dialect, old: &str, new: &str) -> Resu
 }
 
 pub(crate) fn parse_expression(text: &str) -> Result<ast::Expr> {
-    Reader::whole(text, |reader| Ok(reader.parser.parse_expr()?))
+    Reader::parse_all(text, |reader| Ok(reader.parser.parse_expr()?))
 }
 
 /// Returns the keywords of the parser, in lowercase.
@@ -303,7 +304,7 @@ impl<'a> Reader<'a> {
         })
     }
 
-    fn whole<T>(text: &'a str, read: impl FnOnce(&mut Reader<'a>) -> Result<T>) -> Result<T> {
+    fn parse_all<T>(text: &'a str, read: impl FnOnce(&mut Reader<'a>) -> Result<T>) -> Result<T> {
         let mut reader = Reader::new(text, &Dialect::Postgres)?;
         let read = read(&mut reader)?;
         match reader.parser.peek_token_ref().token {
@@ -363,7 +364,7 @@ impl<'a> Reader<'a> {
 
     /// Returns whether these words come next.
     fn sees(&self, words: &str) -> bool {
-        words.split(' ').enumerate().all(|(at, wanted)| matches!(&self.parser.peek_nth_token_ref(at).token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(wanted)))
+        words.split(' ').enumerate().all(|(at, keyword)| matches!(&self.parser.peek_nth_token_ref(at).token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(keyword)))
     }
 
     /// Consumes these words if they come next.
@@ -385,7 +386,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Rejects the next clause if it begins with one of these keywords.
-    fn refuse(&self, clauses: &[&str]) -> Result<()> {
+    fn reject(&self, clauses: &[&str]) -> Result<()> {
         clauses
             .iter()
             .find(|words| self.sees(words))
@@ -454,9 +455,9 @@ impl<'a> Reader<'a> {
 
     fn select(&mut self) -> Result<Select> {
         let (first, query) = (self.parser.index(), self.parser.parse_query()?);
-        let has_word = |wanted: &str| {
+        let has_word = |keyword: &str| {
             (first..self.parser.index())
-                .any(|at| precedence::is_word(&self.parser.token_at(at).token, wanted))
+                .any(|at| precedence::is_word(&self.parser.token_at(at).token, keyword))
         };
         Ok(Select {
             query,
@@ -508,7 +509,7 @@ impl<'a> Reader<'a> {
             "TRUNCATE" => {
                 self.takes("TABLE");
                 self.takes("ONLY");
-                let tables = self.list(|reader| reader.name().map(whole))?;
+                let tables = self.list(|reader| reader.name().map(delete_all))?;
                 let _ = self.takes("RESTRICT") || self.takes("CONTINUE IDENTITY");
                 Statement::Truncate(tables)
             }
@@ -568,15 +569,15 @@ impl<'a> Reader<'a> {
             },
             self.parser.consume_token(&Token::LParen),
         );
-        let mut given = Vec::new();
+        let mut specified = Vec::new();
         while !self.is_at_end() && self.parser.peek_token_ref().token != Token::RParen {
             let option = self.word()?.to_lowercase();
-            if given.contains(&option) {
+            if specified.contains(&option) {
                 return Err(
                     ErrorKind::Syntax.because(format!("COPY option {option} is specified twice"))
                 );
             }
-            given.push(option.clone());
+            specified.push(option.clone());
 
             if is_enclosed
                 && self.dialect == Dialect::Postgres
@@ -627,18 +628,18 @@ impl<'a> Reader<'a> {
             self.parser.expect_token(&Token::RParen)?;
         }
 
-        check_copy_options(&options, &given)?;
+        check_copy_options(&options, &specified)?;
         Ok(options)
     }
 }
 
 /// Rejects options that do not apply to the format.
-fn check_copy_options(options: &CopyOptions, given: &[String]) -> Result<()> {
+fn check_copy_options(options: &CopyOptions, specified: &[String]) -> Result<()> {
     let format = &options.format;
     let is_text = ["text", "csv", "tsv", "tabseparated"]
         .iter()
         .any(|known| format.starts_with(known));
-    let misplaced = given.iter().find(|option| match option.as_str() {
+    let misplaced = specified.iter().find(|option| match option.as_str() {
         "quote" | "escape" => !format.starts_with("csv"),
         "force_null" | "force_not_null" => format != "csv",
         "delimiter" | "null" => !is_text,
@@ -653,7 +654,7 @@ fn check_copy_options(options: &CopyOptions, given: &[String]) -> Result<()> {
 }
 
 /// Returns a change that deletes all rows.
-fn whole(table: Name) -> Change {
+fn delete_all(table: Name) -> Change {
     Change {
         table,
         alias: None,
@@ -679,7 +680,7 @@ fn everything(Target { table, columns }: &Target) -> Result<Select> {
     } else {
         quote(&table.schema) + "."
     };
-    Reader::whole(
+    Reader::parse_all(
         &format!("SELECT {columns} FROM {schema}{}", quote(&table.table)),
         Reader::select,
     )

@@ -98,7 +98,7 @@ impl Output {
     }
 
     fn before_word(&mut self, word: &mut TokenWithSpan) {
-        let is = |wanted| is_word(&word.token, wanted);
+        let is = |keyword| is_word(&word.token, keyword);
         let length = self.tokens.len();
         if is("FROM")
             && self.is_in_call("TRIM")

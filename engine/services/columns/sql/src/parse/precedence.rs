@@ -23,8 +23,8 @@ pub(super) fn above_predicates() -> u8 {
     level(Precedence::Between)
 }
 
-pub(super) fn is_word(token: &Token, wanted: &str) -> bool {
-    matches!(token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(wanted))
+pub(super) fn is_word(token: &Token, keyword: &str) -> bool {
+    matches!(token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(keyword))
 }
 
 /// Merges `IS [NOT] DISTINCT FROM` into one token, since `sqlparser` would parse everything after it as its operand.

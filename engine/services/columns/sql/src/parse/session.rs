@@ -52,7 +52,7 @@ impl Reader<'_> {
                     .transpose()?,
             ),
             "SHOW" => {
-                self.refuse(&["CREATE TABLE"])?;
+                self.reject(&["CREATE TABLE"])?;
                 Statement::Show(self.setting_name()?)
             }
             _ => Statement::Control(self.control(first)?),
@@ -110,7 +110,7 @@ impl Reader<'_> {
         if self.takes("SESSION CHARACTERISTICS AS TRANSACTION") {
             return self.modes("default_").map(Control::SetModes);
         }
-        self.refuse(&["SESSION AUTHORIZATION"])?;
+        self.reject(&["SESSION AUTHORIZATION"])?;
 
         let is_local = !self.takes("SESSION") && self.takes("LOCAL");
         if self.takes("TRANSACTION") {

@@ -52,9 +52,9 @@ pub(super) fn tokenize(text: &str, dialect: Dialect) -> Result<Vec<TokenWithSpan
 
 /// Recognizes the `jsonb` operators `?`, `?|` and `?&`, which `sqlparser` reads as placeholders.
 fn with_key_operators(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
-    let mut kept: Vec<TokenWithSpan> = Vec::with_capacity(tokens.len());
+    let mut output: Vec<TokenWithSpan> = Vec::with_capacity(tokens.len());
     for token in tokens {
-        if let Some(last) = kept
+        if let Some(last) = output
             .last_mut()
             .filter(|last| matches!(&last.token, Token::Placeholder(text) if text == "?"))
         {
@@ -79,16 +79,16 @@ fn with_key_operators(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
                 _ => {}
             }
         }
-        kept.push(token);
+        output.push(token);
     }
-    kept
+    output
 }
 
 /// Unwraps `OPERATOR(pg_catalog.=)` before `ANY` or `ALL`, where `sqlparser` accepts only plain operators.
 fn with_plain_operators(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
-    let mut kept: Vec<TokenWithSpan> = Vec::with_capacity(tokens.len());
+    let mut output: Vec<TokenWithSpan> = Vec::with_capacity(tokens.len());
     for token in tokens {
-        if let [.., word, _, schema, _, operator, close] = &kept[..]
+        if let [.., word, _, schema, _, operator, close] = &output[..]
             && ["ANY", "ALL"]
                 .iter()
                 .any(|word| precedence::is_word(&token.token, word))
@@ -97,11 +97,11 @@ fn with_plain_operators(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
             && close.token == Token::RParen
         {
             let operator = operator.clone();
-            kept.splice(kept.len() - 6.., [operator]);
+            output.splice(output.len() - 6.., [operator]);
         }
-        kept.push(token);
+        output.push(token);
     }
-    kept
+    output
 }
 
 /// Turns `at`, `before` and `changes` into ordinary names, unless they start a clause. After a table, `sqlparser` would
@@ -126,23 +126,23 @@ fn with_aliases(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
 
 /// Removes `[NOT] MATERIALIZED` from `WITH` queries. It cannot change a result, and `sqlparser` does not parse it here.
 fn without_hints(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
-    let mut kept: Vec<TokenWithSpan> = Vec::with_capacity(tokens.len());
+    let mut output: Vec<TokenWithSpan> = Vec::with_capacity(tokens.len());
     for token in tokens {
         for hint in [&["AS", "MATERIALIZED"][..], &["AS", "NOT", "MATERIALIZED"]] {
-            let start = kept.len().saturating_sub(hint.len());
+            let start = output.len().saturating_sub(hint.len());
             let is_hint = token.token == Token::LParen
-                && kept.len() > hint.len() + 1
-                && kept[start..]
+                && output.len() > hint.len() + 1
+                && output[start..]
                     .iter()
                     .zip(hint)
                     .all(|(token, word)| precedence::is_word(&token.token, word));
             if is_hint {
-                kept.truncate(start + 1);
+                output.truncate(start + 1);
             }
         }
-        kept.push(token);
+        output.push(token);
     }
-    kept
+    output
 }
 
 impl Dialect {

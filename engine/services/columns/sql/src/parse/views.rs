@@ -35,7 +35,7 @@ impl Reader<'_> {
         }
         create.query = Some(query);
         options.is_empty = !is_populated;
-        self.refuse(&[
+        self.reject(&[
             "WITH CHECK OPTION",
             "WITH LOCAL CHECK OPTION",
             "WITH CASCADED CHECK OPTION",
@@ -86,7 +86,7 @@ impl Reader<'_> {
                 .any(|words| self.takes(words))
             {
                 return self
-                    .refuse(&["MINVALUE", "MAXVALUE", "CYCLE", "OWNED BY"])
+                    .reject(&["MINVALUE", "MAXVALUE", "CYCLE", "OWNED BY"])
                     .map(|()| options);
             }
         }
@@ -114,7 +114,7 @@ impl Reader<'_> {
         } else if self.relation_kind().is_some() {
             (self.name()?, None)
         } else {
-            return self.refuse_object("COMMENT ON");
+            return self.reject_object("COMMENT ON");
         };
         self.expect("IS")?;
         let comment = (!self.takes("NULL")).then(|| self.setting()).transpose()?;

@@ -71,7 +71,7 @@ impl Reader<'_> {
         let rows = (!self.takes("DEFAULT VALUES"))
             .then(|| self.select())
             .transpose()?;
-        self.refuse(&["ON DUPLICATE KEY"])?;
+        self.reject(&["ON DUPLICATE KEY"])?;
         let on_conflict = self
             .takes("ON CONFLICT")
             .then(|| self.on_conflict())
@@ -219,7 +219,7 @@ impl Reader<'_> {
         while self.sees("WHEN") {
             clauses.push(self.merge_clause()?);
         }
-        self.refuse(&["RETURNING"])?;
+        self.reject(&["RETURNING"])?;
         self.returning(
             table,
             alias,
@@ -235,7 +235,7 @@ impl Reader<'_> {
         self.expect("WHEN")?;
         let is_matched = !self.takes("NOT");
         self.expect("MATCHED")?;
-        self.refuse(&["BY SOURCE"])?;
+        self.reject(&["BY SOURCE"])?;
         let condition = self.condition_after("AND")?;
         self.expect("THEN")?;
 

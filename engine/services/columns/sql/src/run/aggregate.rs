@@ -139,9 +139,9 @@ impl Aggregate {
                 Some(partitions) => self.add_or_spill(&batch, &mut groups, partitions, context)?,
             }
             groups
-                .folders
+                .directories
                 .iter_mut()
-                .try_for_each(|folder| folder.flush(context))?;
+                .try_for_each(|directory| directory.flush(context))?;
             self.memory.resize(context.budget, groups.size())?;
 
             if overflow.is_none()
@@ -151,9 +151,9 @@ impl Aggregate {
             {
                 groups.known.finish();
                 groups
-                    .folders
+                    .directories
                     .iter_mut()
-                    .for_each(|folder| folder.spill_to(&file));
+                    .for_each(|directory| directory.spill_to(&file));
                 overflow = Some(Partitions::new(&file, level));
             }
         }
@@ -165,9 +165,9 @@ impl Aggregate {
         self.inputs
             .extend(runs.map(|run| (run.into_input(&input.columns), level + 1)));
         groups
-            .folders
+            .directories
             .iter_mut()
-            .for_each(|folder| folder.forget_seen());
+            .for_each(|directory| directory.forget_seen());
         self.memory.resize(context.budget, groups.size())?;
         groups.end(context).map(|()| groups)
     }

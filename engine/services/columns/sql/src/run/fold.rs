@@ -15,7 +15,7 @@ use crate::{
 };
 use std::{cmp::Ordering, ops::Range};
 
-pub(super) struct Folder {
+pub(super) struct Directory {
     call: Aggregate,
     ty: Type,
     /// For `DISTINCT`: the (group, value) pairs seen so far.
@@ -54,10 +54,10 @@ impl Precise {
 
     pub fn plus(self, other: Precise) -> Precise {
         let sum = self.0 + other.0;
-        let taken = sum - self.0;
+        let addend = sum - self.0;
         Precise(
             sum,
-            self.1 + other.1 + ((self.0 - (sum - taken)) + (other.0 - taken)),
+            self.1 + other.1 + ((self.0 - (sum - addend)) + (other.0 - addend)),
         )
     }
 
@@ -78,8 +78,8 @@ impl Precise {
     }
 }
 
-impl Folder {
-    pub fn new(ty: Type, call: Aggregate) -> Folder {
+impl Directory {
+    pub fn new(ty: Type, call: Aggregate) -> Directory {
         let state = match call.fold {
             Fold::Count => State::Count,
             Fold::Sum if ty.is_float() => State::FloatSum(Vec::new()),
@@ -88,7 +88,7 @@ impl Folder {
             Fold::Min | Fold::Max => State::Values(Vec::new()),
             _ => State::Rows(Vec::new()),
         };
-        Folder {
+        Directory {
             call,
             ty,
             seen: Keys::default(),
@@ -178,11 +178,11 @@ impl Folder {
                     .chain(keys)
                     .collect::<Result<_>>()?,
             };
-            let kept = valid
+            let filtered = valid
                 .map_or(all.clone(), |valid| all.filter(&valid))
                 .compact();
-            self.bytes += kept.size() + kept.rows * Order::BYTES_PER_ROW;
-            rows.push(kept);
+            self.bytes += filtered.size() + filtered.rows * Order::BYTES_PER_ROW;
+            rows.push(filtered);
             return Ok(());
         }
         let Some(valid) = valid else {
@@ -259,13 +259,13 @@ impl Folder {
                 }
             }
             (State::Values(best), _) => {
-                let wanted = if self.call.fold == Fold::Min {
+                let ordering = if self.call.fold == Fold::Min {
                     Ordering::Less
                 } else {
                     Ordering::Greater
                 };
                 for (row, group) in groups.enumerate() {
-                    if best[group].is_null() || values.compare_with(row, &best[group]) == wanted {
+                    if best[group].is_null() || values.compare_with(row, &best[group]) == ordering {
                         let before = std::mem::replace(&mut best[group], values.get(row));
                         self.bytes = self.bytes + best[group].bytes().len() - before.bytes().len();
                     }
@@ -277,7 +277,7 @@ impl Folder {
     }
 
     /// Adds the state of later rows. `groups` has the group here for each group of `other`.
-    pub fn merge(&mut self, mut other: Folder, groups: &[u32], count: usize) -> Result<()> {
+    pub fn merge(&mut self, mut other: Directory, groups: &[u32], count: usize) -> Result<()> {
         self.grow(count);
         other.grow(groups.len());
         self.left_out.resize(
@@ -288,13 +288,13 @@ impl Folder {
             },
             0,
         );
-        let places = || groups.iter().map(|group| *group as usize);
-        places()
+        let indexes = || groups.iter().map(|group| *group as usize);
+        indexes()
             .zip(other.left_out)
             .for_each(|(group, left_out)| self.left_out[group] += left_out);
         if !other.scales.is_empty() {
             self.scales.resize(count, 0);
-            for (group, scale) in places().zip(other.scales) {
+            for (group, scale) in indexes().zip(other.scales) {
                 self.scales[group] = self.scales[group].max(scale);
             }
         }
@@ -306,11 +306,11 @@ impl Folder {
                 groups,
                 count,
             )?,
-            (State::FloatSum(sums), State::FloatSum(others)) => places()
+            (State::FloatSum(sums), State::FloatSum(others)) => indexes()
                 .zip(others)
                 .for_each(|(group, other)| sums[group] = sums[group].plus(other)),
             (State::Moments(sums), State::Moments(others)) => {
-                places().zip(others).for_each(|(group, other)| {
+                indexes().zip(others).for_each(|(group, other)| {
                     sums[group] = [0, 1].map(|at| sums[group][at].plus(other[at]))
                 });
             }
@@ -398,9 +398,9 @@ impl Folder {
                         .chain(keys)
                         .collect::<Result<_>>()?,
                 );
-                for rows in order.sort(all.rows).chunk_by(|one, other| {
+                for rows in order.sort(all.rows).chunk_by(|left, other| {
                     all.columns[0]
-                        .compare(*one as usize, *other as usize)
+                        .compare(*left as usize, *other as usize)
                         .is_eq()
                 }) {
                     results[all.columns[0].get(rows[0] as usize).int() as usize] =
@@ -473,30 +473,30 @@ fn ordered(fold: &Fold, all: &Batch, rows: &[u32]) -> Value {
             value(((share * rows.len() as f64).ceil() as usize).max(1) - 1)
         }
         Fold::Mode => {
-            let runs = rows.chunk_by(|one, other| {
+            let runs = rows.chunk_by(|left, other| {
                 all.columns[1]
-                    .compare(*one as usize, *other as usize)
+                    .compare(*left as usize, *other as usize)
                     .is_eq()
             });
             let longest = runs.rev().max_by_key(|run| run.len()).unwrap_or(rows);
             all.columns[1].get(longest[0] as usize)
         }
         Fold::Percentile(share) => {
-            let place = share * (rows.len() - 1) as f64;
+            let position = share * (rows.len() - 1) as f64;
             if let (Value::Int(below), Value::Int(above)) =
-                (value(place as usize), value(place.ceil() as usize))
+                (value(position as usize), value(position.ceil() as usize))
             {
-                let part = Interval::unpack(above - below).times(place.fract());
+                let part = Interval::unpack(above - below).times(position.fract());
                 return part.map(|part| Value::Int(below + part.pack())).into();
             }
             let (below, above) = (
-                value(place as usize).float(),
-                value(place.ceil() as usize).float(),
+                value(position as usize).float(),
+                value(position.ceil() as usize).float(),
             );
             Value::Float(if below == above {
                 below
             } else {
-                below + (above - below) * place.fract()
+                below + (above - below) * position.fract()
             })
         }
         _ => all.columns[all.columns.len() - 1].get(rows[0] as usize),

@@ -1,6 +1,6 @@
 //! The groups of an aggregation that are in memory.
 
-use super::{Context, eval_outputs, fold::Folder, keys::Keys, memory::check_rows};
+use super::{Context, eval_outputs, fold::Directory, keys::Keys, memory::check_rows};
 use crate::{Batch, Result, Type, expr::Expr, plan};
 use std::{collections::VecDeque, sync::Arc};
 
@@ -19,16 +19,16 @@ pub(super) struct Groups {
     key_bytes: usize,
     /// The number of rows in each group.
     sizes: Vec<u64>,
-    pub folders: Vec<Folder>,
+    pub directories: Vec<Directory>,
     returned: usize,
 }
 
 impl Groups {
     pub fn new(grouping: &Arc<Grouping>) -> Groups {
-        let folders = grouping
+        let directories = grouping
             .calls
             .iter()
-            .map(|(ty, call)| Folder::new(*ty, call.clone()))
+            .map(|(ty, call)| Directory::new(*ty, call.clone()))
             .collect();
         Groups {
             grouping: grouping.clone(),
@@ -36,7 +36,7 @@ impl Groups {
             keys: VecDeque::new(),
             key_bytes: 0,
             sizes: Vec::new(),
-            folders,
+            directories,
             returned: 0,
         }
     }
@@ -45,7 +45,7 @@ impl Groups {
         self.key_bytes
             + self.known.size()
             + self.sizes.len() * 8
-            + self.folders.iter().map(Folder::size).sum::<usize>()
+            + self.directories.iter().map(Directory::size).sum::<usize>()
     }
 
     /// Returns whether the groups are few compared with the rows.
@@ -77,9 +77,9 @@ impl Groups {
             [only] => *only += batch.rows as u64,
             sizes => numbers.iter().for_each(|group| sizes[*group as usize] += 1),
         }
-        self.folders
+        self.directories
             .iter_mut()
-            .try_for_each(|folder| folder.add(batch, numbers, self.sizes.len()))
+            .try_for_each(|directory| directory.add(batch, numbers, self.sizes.len()))
     }
 
     /// Adds the groups of later rows.
@@ -91,9 +91,9 @@ impl Groups {
         for (group, size) in numbers.iter().zip(other.sizes) {
             self.sizes[*group as usize] += size;
         }
-        self.folders
+        self.directories
             .iter_mut()
-            .zip(other.folders)
+            .zip(other.directories)
             .try_for_each(|(own, other)| own.merge(other, &numbers, self.sizes.len()))
     }
 
@@ -107,9 +107,9 @@ impl Groups {
                 columns: Vec::new(),
             });
         }
-        self.folders
+        self.directories
             .iter_mut()
-            .try_for_each(|folder| folder.end(self.sizes.len(), context))
+            .try_for_each(|directory| directory.end(self.sizes.len(), context))
     }
 
     /// Returns the next groups with their results.
@@ -119,10 +119,10 @@ impl Groups {
         };
         let groups = self.returned..self.returned + batch.rows;
         self.returned = groups.end;
-        for folder in &mut self.folders {
+        for directory in &mut self.directories {
             batch
                 .columns
-                .push(folder.results(groups.clone(), &self.sizes)?);
+                .push(directory.results(groups.clone(), &self.sizes)?);
         }
         Ok(Some(batch))
     }

@@ -6,7 +6,7 @@ use super::{
     BATCH_ROWS, Context, Input, KeySet, Reservation, Step, eval_all,
     parallel::Part,
     placed,
-    probe::{Held, Prober, Spec, paired},
+    probe::{BuildSide, Prober, Spec, paired},
     ranges::Inequalities,
     spill::{MAX_LEVELS, Partitions},
 };
@@ -37,7 +37,7 @@ struct Join {
 }
 
 struct Running {
-    held: Arc<Held>,
+    build_side: Arc<BuildSide>,
     /// The rows that the left side produces.
     probed: Input,
     /// The right rows that remain to be returned after those.
@@ -56,26 +56,26 @@ pub(super) fn build(join: plan::Join, needed: &BTreeSet<Id>, used: &BTreeSet<Id>
     let (mut left_keys, mut right_keys, mut others) = (Vec::new(), Vec::new(), Vec::new());
     for condition in join.on {
         match condition.comparison_between(&of_left, &of_right) {
-            Some((one, Comparison::Equal, other)) => {
-                left_keys.push(placed(one.clone(), &left.columns));
+            Some((operand, Comparison::Equal, other)) => {
+                left_keys.push(placed(operand.clone(), &left.columns));
                 right_keys.push(placed(other.clone(), &right.columns));
             }
             _ => others.push(condition),
         }
     }
     let inequalities = Inequalities::among(&others, &left.columns, &right.columns);
-    let among = |wanted: &BTreeSet<Id>| -> (Vec<usize>, Vec<Var>) {
+    let among = |ids: &BTreeSet<Id>| -> (Vec<usize>, Vec<Var>) {
         both.iter()
             .copied()
             .enumerate()
-            .filter(|(_, var)| wanted.contains(&var.id))
+            .filter(|(_, var)| ids.contains(&var.id))
             .unzip()
     };
     let residue = (!others.is_empty())
         .then(|| Expr::joined(Op::And, others))
         .map(|condition| {
-            let (places, columns) = among(&condition.columns());
-            (placed(condition, &columns), places)
+            let (indexes, columns) = among(&condition.columns());
+            (placed(condition, &columns), indexes)
         });
     let shown = [
         (join.kind.shows_left(), of_left),
@@ -147,13 +147,18 @@ impl Join {
                 continue;
             }
 
-            let held = Arc::new(Held::new(spec, Batch::concat(batches), memory, context)?);
+            let build_side = Arc::new(BuildSide::new(
+                spec,
+                Batch::concat(batches),
+                memory,
+                context,
+            )?);
             if spec.drops_lone_rows() {
-                restrict_left(spec, &held, &mut left)?;
+                restrict_left(spec, &build_side, &mut left)?;
             }
-            let step = Box::new(Prober::new(spec.clone(), held.clone(), left.step));
+            let step = Box::new(Prober::new(spec.clone(), build_side.clone(), left.step));
             self.running = Some(Running {
-                held,
+                build_side,
                 probed: Input {
                     step,
                     columns: Vec::new(),
@@ -227,8 +232,8 @@ fn restrict_right(
         .iter()
         .zip(eval_all(&spec.left_keys, &rows)?)
     {
-        if let Some((place, set)) = key.column().zip(KeySet::of(&column)) {
-            right.step.restrict(place, &Arc::new(set));
+        if let Some((index, set)) = key.column().zip(KeySet::of(&column)) {
+            right.step.restrict(index, &Arc::new(set));
         }
     }
     Ok(Input {
@@ -238,19 +243,19 @@ fn restrict_right(
 }
 
 /// Lets the left side omit the rows that cannot match.
-fn restrict_left(spec: &Spec, held: &Held, left: &mut Input) -> Result<()> {
-    if held.rows.rows == 0 {
+fn restrict_left(spec: &Spec, build_side: &BuildSide, left: &mut Input) -> Result<()> {
+    if build_side.rows.rows == 0 {
         drop(left.take());
     }
     for (key, column) in spec
         .left_keys
         .iter()
-        .zip(eval_all(&spec.right_keys, &held.rows)?)
+        .zip(eval_all(&spec.right_keys, &build_side.rows)?)
     {
-        if let Some(place) = key.column().filter(|_| !spec.is_random())
+        if let Some(index) = key.column().filter(|_| !spec.is_random())
             && let Some(set) = KeySet::of(&column)
         {
-            left.step.restrict(place, &Arc::new(set));
+            left.step.restrict(index, &Arc::new(set));
         }
     }
     Ok(())
@@ -258,8 +263,13 @@ fn restrict_left(spec: &Spec, held: &Held, left: &mut Input) -> Result<()> {
 
 impl Step for Join {
     fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
-        let wanted = self.final_rows();
-        let Some(Running { held, probed, rest }) = &mut self.running else {
+        let final_rows = self.final_rows();
+        let Some(Running {
+            build_side,
+            probed,
+            rest,
+        }) = &mut self.running
+        else {
             return Ok(self.start(context)?.then(Batch::default));
         };
         if rest.is_none()
@@ -270,14 +280,14 @@ impl Step for Join {
 
         let rest = rest.get_or_insert_with(|| {
             let rows = (0..)
-                .zip(&held.has_partner)
-                .filter(|(_, has)| Some(has.load(Relaxed)) == wanted);
+                .zip(&build_side.has_partner)
+                .filter(|(_, has)| Some(has.load(Relaxed)) == final_rows);
             rows.map(|(row, _)| row).collect::<Vec<u32>>().into_iter()
         });
         let rights: Vec<u32> = rest.take(BATCH_ROWS).collect();
         let batch = paired(
             (&self.spec.no_left_rows, &vec![Array::NO_ROW; rights.len()]),
-            (&held.rows, &rights),
+            (&build_side.rows, &rights),
             &self.spec.outputs,
         );
         if batch.rows == 0 {
@@ -306,14 +316,14 @@ impl Step for Join {
     fn restrict(&mut self, column: usize, keys: &Arc<KeySet>) {
         // A row whose match is filtered out is padded with nulls, which are not in the key set either. Only `Single`
         // must see all matches.
-        let (Some(place), [(left, right, 0)]) =
+        let (Some(index), [(left, right, 0)]) =
             (self.spec.outputs.get(column), &mut self.inputs[..])
         else {
             return;
         };
-        match place.checked_sub(left.columns.len()) {
-            None => left.step.restrict(*place, keys),
-            Some(place) if self.spec.kind != JoinKind::Single => right.step.restrict(place, keys),
+        match index.checked_sub(left.columns.len()) {
+            None => left.step.restrict(*index, keys),
+            Some(index) if self.spec.kind != JoinKind::Single => right.step.restrict(index, keys),
             Some(_) => {}
         }
     }

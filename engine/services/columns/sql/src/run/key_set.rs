@@ -7,7 +7,7 @@ const MAX_BITS: u64 = 1 << 25;
 /// positives.
 #[derive(Debug, PartialEq)]
 pub(crate) struct KeySet {
-    least: i64,
+    min: i64,
     /// The difference between the largest and the smallest key.
     span: u64,
     count: usize,
@@ -22,14 +22,14 @@ impl KeySet {
             return None;
         };
         let Zone {
-            least: Value::Int(least),
-            most: Value::Int(most),
+            least: Value::Int(min),
+            most: Value::Int(max),
             ..
         } = Zone::of(array)
         else {
             return None;
         };
-        let span = (most - least) as u64;
+        let span = (max - min) as u64;
         let size = if span < MAX_BITS {
             span + 1
         } else {
@@ -38,13 +38,13 @@ impl KeySet {
                 .clamp(64, MAX_BITS)
         };
         let mut set = KeySet {
-            least: least as i64,
+            min: min as i64,
             span,
             count: keys.len(),
             words: vec![0; size.div_ceil(64) as usize],
         };
         for key in keys.non_null_values_iter() {
-            let bit = set.bit(key.wrapping_sub(set.least) as u64);
+            let bit = set.bit(key.wrapping_sub(set.min) as u64);
             set.words[bit / 64] |= 1 << (bit % 64);
         }
         Some(set)
@@ -67,7 +67,7 @@ impl KeySet {
             unreachable!("both sides of a join have the same type");
         };
         bits(values.values(), |value| {
-            let distance = value.wrapping_sub(self.least) as u64;
+            let distance = value.wrapping_sub(self.min) as u64;
             let bit = self.bit(distance.min(self.span));
             (distance <= self.span) & (self.words[bit / 64] >> (bit % 64) & 1 == 1)
         })
@@ -75,7 +75,7 @@ impl KeySet {
 
     /// Returns whether any key may lie within the zone.
     pub fn overlaps(&self, zone: &Zone) -> bool {
-        let distance = |value: &Value| value.int() - i128::from(self.least);
+        let distance = |value: &Value| value.int() - i128::from(self.min);
         let (first, last) = (
             distance(&zone.least).max(0),
             distance(&zone.most).min(self.span.into()),

@@ -30,7 +30,7 @@ pub(super) struct Keys {
 #[derive(Default)]
 struct Texts {
     /// The offset in `bytes`, the length and the hash of each string.
-    places: HashTable<(usize, u32, u32)>,
+    entries: HashTable<(usize, u32, u32)>,
     bytes: Vec<u8>,
 }
 
@@ -45,7 +45,7 @@ impl Texts {
         let is_same = |(start, length, own): &(usize, u32, u32)| {
             *own == hash && self.bytes[*start..][..*length as usize] == *text
         };
-        self.places
+        self.entries
             .find(spread(hash), is_same)
             .map(|(start, ..)| (*start as u64) << 8 | 0xff)
     }
@@ -55,7 +55,7 @@ impl Texts {
         self.find(text, hash).unwrap_or_else(|| {
             let start = self.bytes.len();
             self.bytes.extend_from_slice(text);
-            self.places.insert_unique(
+            self.entries.insert_unique(
                 spread(hash),
                 (start, text.len() as u32, hash),
                 |(.., hash)| spread(*hash),
@@ -89,7 +89,7 @@ impl Keys {
 
     /// Returns the memory used by long strings.
     pub fn text_size(&self) -> usize {
-        self.texts.bytes.len() + self.texts.places.capacity() * 17
+        self.texts.bytes.len() + self.texts.entries.capacity() * 17
     }
 
     /// Inserts keys. Returns the key id of each row, and the rows whose keys are new. Nulls compare equal.
@@ -177,7 +177,7 @@ impl Keys {
                 || self.words[number as usize * width..][..width]
                     .iter()
                     .zip(key)
-                    .all(|(one, other)| one == other)
+                    .all(|(left, other)| left == other)
             {
                 return slot;
             }

@@ -1,6 +1,6 @@
 //! Operators whose arguments come from other rows: `LATERAL` joins and `generate_series`.
 
-use super::{BATCH_ROWS, Context, Cursor, Input, Step, build, place};
+use super::{BATCH_ROWS, Context, Cursor, Input, Step, build, column_index};
 use crate::{
     Array, Batch, Builder, ErrorKind, Result, SessionZone, Type, Value,
     expr::{Expr, Id, Var},
@@ -50,7 +50,7 @@ pub(super) fn join(mut join: plan::Lateral, needed: &BTreeSet<Id>) -> Input {
 impl Lateral {
     fn start_right(&self) -> Cursor {
         let constant = |var: &Var| {
-            let value = self.rows.columns[place(var.id, &self.left.columns)].get(0);
+            let value = self.rows.columns[column_index(var.id, &self.left.columns)].get(0);
             (*var, Expr::literal(var.ty, value))
         };
         let constants: Vec<(Var, Expr)> = self.referenced.iter().map(constant).collect();

@@ -7,22 +7,22 @@ use std::sync::{
 /// The memory budget of all running queries. Clones share it.
 #[derive(Clone, Debug)]
 pub struct Budget {
-    most: usize,
+    limit: usize,
     used: Arc<AtomicUsize>,
 }
 
 impl Budget {
-    /// Creates a budget of `most` bytes.
-    pub fn new(most: usize) -> Budget {
+    /// Creates a budget of `limit` bytes.
+    pub fn new(limit: usize) -> Budget {
         Budget {
-            most,
+            limit,
             used: Arc::default(),
         }
     }
 
     /// Returns the limit in bytes.
-    pub fn most(&self) -> usize {
-        self.most
+    pub fn limit(&self) -> usize {
+        self.limit
     }
 
     /// Returns the number of bytes currently reserved.
@@ -51,7 +51,7 @@ impl Reservation {
 
     /// Returns whether the holder should move data to disk: memory is scarce, and it has enough to make a difference.
     pub(super) fn should_spill(&self, budget: &Budget) -> bool {
-        budget.used() > budget.most / 5 * 3 && self.bytes > budget.most / 32
+        budget.used() > budget.limit / 5 * 3 && self.bytes > budget.limit / 32
     }
 
     /// Releases all bytes.
@@ -70,7 +70,7 @@ impl Reservation {
         let resized = |used: usize| {
             (used - self.bytes)
                 .checked_add(bytes)
-                .filter(|used| *used <= budget.most)
+                .filter(|used| *used <= budget.limit)
         };
         if used
             .fetch_update(Ordering::Relaxed, Ordering::Relaxed, resized)
@@ -80,7 +80,7 @@ impl Reservation {
                 "out of memory: {} needs more than remains of the {} MiB shared by all running queries. Select fewer \
                  rows or columns, or increase columns.query_bytes",
                 self.purpose,
-                budget.most >> 20
+                budget.limit >> 20
             )));
         }
         self.bytes = bytes;

@@ -190,14 +190,14 @@ fn eval_outputs(exprs: &[Expr], batch: &Batch) -> Result<Vec<Array>> {
 pub(crate) fn placed(mut expr: Expr, columns: &[Var]) -> Expr {
     expr.replace(&mut |part| {
         Some(Expr {
-            kind: Kind::Column(place(part.column()?, columns)),
+            kind: Kind::Column(column_index(part.column()?, columns)),
             ..*part
         })
     });
     expr
 }
 
-fn place(id: Id, columns: &[Var]) -> usize {
+fn column_index(id: Id, columns: &[Var]) -> usize {
     columns
         .iter()
         .position(|column| column.id == id)
@@ -241,9 +241,9 @@ fn build(mut plan: Plan, needed: &BTreeSet<Id>) -> Input {
         Plan::Window(input, var, call) => {
             window::build(build(*input, &used).gathered(), var, *call)
         }
-        Plan::Sort(input, keys, most) => sort::build(build(*input, &used), keys, most),
-        Plan::Limit(input, skipped, most) => {
-            steps::limit(build(*input, &used).gathered(), skipped, most)
+        Plan::Sort(input, keys, limit) => sort::build(build(*input, &used), keys, limit),
+        Plan::Limit(input, skipped, limit) => {
+            steps::limit(build(*input, &used).gathered(), skipped, limit)
         }
         Plan::Union(inputs, columns) => steps::union(inputs, &columns, needed),
         Plan::Shared(shared, columns) => with::shared(shared, columns),

@@ -44,7 +44,7 @@ impl Spec {
 }
 
 /// The build (right) side.
-pub(super) struct Held {
+pub(super) struct BuildSide {
     pub rows: Batch,
     keys: Keys,
     /// The first row with each key.
@@ -56,13 +56,13 @@ pub(super) struct Held {
     _memory: Reservation,
 }
 
-impl Held {
+impl BuildSide {
     pub fn new(
         spec: &Spec,
         mut rows: Batch,
         mut memory: Reservation,
         context: &Context<'_>,
-    ) -> Result<Held> {
+    ) -> Result<BuildSide> {
         let (mut keys, mut numbers) = (Keys::default(), Vec::with_capacity(rows.rows));
         for slice in Slices::of(rows.clone()) {
             numbers.extend(
@@ -81,7 +81,7 @@ impl Held {
             *number = std::mem::replace(&mut first[*number as usize], row as u32);
         }
         let has_partner = (0..rows.rows).map(|_| AtomicBool::new(false)).collect();
-        Ok(Held {
+        Ok(BuildSide {
             rows,
             keys,
             first,
@@ -106,45 +106,49 @@ struct Probe {
 
 pub(super) struct Prober {
     spec: Arc<Spec>,
-    held: Arc<Held>,
+    build_side: Arc<BuildSide>,
     left: Part,
     probe: Option<Probe>,
 }
 
 /// Combines rows of two batches pairwise, keeping the columns at these indexes among those of both.
-pub(super) fn paired(left: (&Batch, &[u32]), right: (&Batch, &[u32]), places: &[usize]) -> Batch {
-    let column = |place: &usize| match place.checked_sub(left.0.columns.len()) {
-        None => left.0.columns[*place].take(left.1),
-        Some(place) => right.0.columns[place].take(right.1),
+pub(super) fn paired(left: (&Batch, &[u32]), right: (&Batch, &[u32]), indexes: &[usize]) -> Batch {
+    let column = |index: &usize| match index.checked_sub(left.0.columns.len()) {
+        None => left.0.columns[*index].take(left.1),
+        Some(index) => right.0.columns[index].take(right.1),
     };
     Batch {
         rows: left.1.len(),
-        columns: places.iter().map(column).collect(),
+        columns: indexes.iter().map(column).collect(),
     }
 }
 
 impl Prober {
-    pub fn new(spec: Arc<Spec>, held: Arc<Held>, left: Part) -> Prober {
+    pub fn new(spec: Arc<Spec>, build_side: Arc<BuildSide>, left: Part) -> Prober {
         Prober {
             spec,
-            held,
+            build_side,
             left,
             probe: None,
         }
     }
 
     fn start(&self, batch: Batch) -> Result<Probe> {
-        let held = &self.held;
-        let mut candidates = held
+        let build_side = &self.build_side;
+        let mut candidates = build_side
             .keys
             .find(&eval_all(&self.spec.left_keys, &batch)?, batch.rows);
-        let ends = match &held.ranges {
+        let ends = match &build_side.ranges {
             Some(ranges) => ranges.narrow(&self.spec.inequalities, &batch, &mut candidates),
             // If all keys are unique, a key's id is its row.
-            None if held.first.len() == held.next.len() => Vec::new(),
+            None if build_side.first.len() == build_side.next.len() => Vec::new(),
             None => {
                 candidates.iter_mut().for_each(|number| {
-                    *number = held.first.get(*number as usize).copied().unwrap_or(ABSENT)
+                    *number = build_side
+                        .first
+                        .get(*number as usize)
+                        .copied()
+                        .unwrap_or(ABSENT)
                 });
                 Vec::new()
             }
@@ -160,10 +164,12 @@ impl Prober {
 
     /// Returns the next pairs of a left row and a right row with the same key.
     fn candidates(&self, probe: &mut Probe) -> (Vec<u32>, Vec<u32>) {
-        let (Spec { kind, residue, .. }, held) = (&*self.spec, &*self.held);
+        let (Spec { kind, residue, .. }, build_side) = (&*self.spec, &*self.build_side);
         let needs_one = !kind.shows_right() && residue.is_none();
         let marks_only = !kind.shows_left() && residue.is_none();
-        if (needs_one || held.first.len() == held.next.len()) && held.ranges.is_none() {
+        if (needs_one || build_side.first.len() == build_side.next.len())
+            && build_side.ranges.is_none()
+        {
             probe.at = probe.batch.rows;
             let (mut lefts, mut rights, mut count) =
                 (vec![0; probe.at], std::mem::take(&mut probe.candidates), 0);
@@ -186,17 +192,17 @@ impl Prober {
                 probe.at += 1;
             } else if marks_only {
                 // All rows with the same key are marked together, so stop at the first marked one.
-                let has_partner = &held.has_partner[*candidate as usize];
+                let has_partner = &build_side.has_partner[*candidate as usize];
                 let is_marked = has_partner.load(Relaxed) || has_partner.swap(true, Relaxed);
                 *candidate = if is_marked {
                     ABSENT
                 } else {
-                    held.next[*candidate as usize]
+                    build_side.next[*candidate as usize]
                 };
             } else {
                 lefts.push(probe.at as u32);
                 rights.push(*candidate);
-                *candidate = held.next[*candidate as usize];
+                *candidate = build_side.next[*candidate as usize];
             }
         }
         (lefts, rights)
@@ -204,13 +210,13 @@ impl Prober {
 
     /// Produces the next matching pairs for a left batch.
     fn pairs(&self, probe: &mut Probe) -> Result<Batch> {
-        let (spec, held) = (&*self.spec, &*self.held);
+        let (spec, build_side) = (&*self.spec, &*self.build_side);
         let (mut lefts, mut rights) = self.candidates(probe);
-        if let Some((condition, places)) = &spec.residue {
+        if let Some((condition, indexes)) = &spec.residue {
             let holds = condition.truths(&paired(
                 (&probe.batch, &lefts),
-                (&held.rows, &rights),
-                places,
+                (&build_side.rows, &rights),
+                indexes,
             ))?;
             (lefts, rights) = holds
                 .true_idx_iter()
@@ -233,21 +239,25 @@ impl Prober {
                 return Err(several_rows());
             }
             if marks_right {
-                held.has_partner[*right as usize].store(true, Relaxed);
+                build_side.has_partner[*right as usize].store(true, Relaxed);
             }
         }
         Ok(match spec.kind.shows_left() && spec.kind.shows_right() {
-            true => paired((&probe.batch, &lefts), (&held.rows, &rights), &spec.outputs),
+            true => paired(
+                (&probe.batch, &lefts),
+                (&build_side.rows, &rights),
+                &spec.outputs,
+            ),
             false => Batch::default(),
         })
     }
 
     /// Returns the remaining output for a left batch once all its matches are known.
     fn settle(&self, probe: &Probe) -> Batch {
-        let rows = |wanted: bool| -> Vec<u32> {
+        let rows = |is_match: bool| -> Vec<u32> {
             (0..)
                 .zip(&probe.has_partner)
-                .filter(|(_, has)| **has == wanted)
+                .filter(|(_, has)| **has == is_match)
                 .map(|(row, _)| row)
                 .collect()
         };
@@ -259,7 +269,7 @@ impl Prober {
                     .spec
                     .outputs
                     .iter()
-                    .map(|place| probe.batch.columns[*place].clone());
+                    .map(|index| probe.batch.columns[*index].clone());
                 return Batch {
                     rows: probe.batch.rows,
                     columns: columns
@@ -271,7 +281,7 @@ impl Prober {
         };
         paired(
             (&probe.batch, &lefts),
-            (&self.held.rows, &vec![Array::NO_ROW; lefts.len()]),
+            (&self.build_side.rows, &vec![Array::NO_ROW; lefts.len()]),
             &self.spec.outputs,
         )
     }
@@ -299,7 +309,7 @@ impl Step for Prober {
     fn next_part(&mut self, context: &mut Context<'_>) -> Option<Part> {
         Some(Box::new(Prober::new(
             self.spec.clone(),
-            self.held.clone(),
+            self.build_side.clone(),
             self.left.next_part(context)?,
         )))
     }

@@ -33,9 +33,9 @@ impl Inequalities {
                 Some([test, unless]) => (test, Some(unless)),
                 _ => (condition, None),
             };
-            let Some((one, comparison, other)) = test
+            let Some((operand, comparison, other)) = test
                 .comparison_between(&of_left, &of_right)
-                .filter(|(one, ..)| one.uses(&of_left))
+                .filter(|(operand, ..)| operand.uses(&of_left))
             else {
                 continue;
             };
@@ -54,7 +54,9 @@ impl Inequalities {
                 }
                 _ => continue,
             };
-            slot.get_or_insert_with(|| (placed(one.clone(), left), placed(other.clone(), right)));
+            slot.get_or_insert_with(|| {
+                (placed(operand.clone(), left), placed(other.clone(), right))
+            });
         }
         found
     }
@@ -91,10 +93,10 @@ impl RangeIndex {
         );
 
         let max_ends = ends.map(|ends| {
-            let is_greater = |one: u32, other: u32| {
+            let is_greater = |left: u32, other: u32| {
                 !ends.is_null(other as usize)
-                    && (ends.is_null(one as usize)
-                        || ends.compare(one as usize, other as usize).is_gt())
+                    && (ends.is_null(left as usize)
+                        || ends.compare(left as usize, other as usize).is_gt())
             };
             let mut greatest = order.clone();
             for at in 1..greatest.len() {

@@ -14,7 +14,7 @@ struct Scan {
     /// The indexes of the output columns in the table.
     outputs: Vec<usize>,
     /// The row groups that remain.
-    pieces: Range<usize>,
+    row_groups: Range<usize>,
     ready: Slices,
     /// The order and the number of the rows that are needed, until they have been found.
     first: Option<(Vec<SortKey>, usize)>,
@@ -53,7 +53,7 @@ pub(super) fn build(
         .unzip();
     Input {
         step: Box::new(Scan {
-            pieces: 0..table.rows.pieces(),
+            row_groups: 0..table.rows.pieces(),
             table,
             conditions,
             outputs,
@@ -75,13 +75,15 @@ fn may_hold(condition: &Expr, zone: &dyn Fn(usize) -> Option<Zone>) -> bool {
     if let Some((column, comparison, value)) = condition.bound() {
         // An unknown upper bound is null, which sorts above all values.
         return !value.is_null()
-            && within(Some(column), &|Zone { least, most, .. }| match comparison {
-                Comparison::Equal => least <= *value && *value <= most,
-                Comparison::NotEqual => least != *value || most != *value,
+            && within(Some(column), &|Zone {
+                                          least, most: max, ..
+                                      }| match comparison {
+                Comparison::Equal => least <= *value && *value <= max,
+                Comparison::NotEqual => least != *value || max != *value,
                 Comparison::Less => least < *value,
                 Comparison::LessOrEqual => least <= *value,
-                Comparison::Greater => most > *value,
-                Comparison::GreaterOrEqual => most >= *value,
+                Comparison::Greater => max > *value,
+                Comparison::GreaterOrEqual => max >= *value,
             });
     }
     match &condition.kind {
@@ -112,20 +114,20 @@ fn thinned(mask: &Bitmap, stays: &Bitmap) -> Bitmap {
     let (stays, mut used) = (words(stays), 0);
     let thin = |mut rows: u64| {
         let pair = u128::from(stays[used / 64]) | u128::from(stays[used / 64 + 1]) << 64;
-        let (mut next, mut kept) = ((pair >> (used % 64)) as u64, 0);
+        let (mut next, mut retained) = ((pair >> (used % 64)) as u64, 0);
         used += rows.count_ones() as usize;
         while next != 0 && rows != 0 {
-            kept |= rows & rows.wrapping_neg() & (next & 1).wrapping_neg();
+            retained |= rows & rows.wrapping_neg() & (next & 1).wrapping_neg();
             (rows, next) = (rows & rows.wrapping_sub(1), next >> 1);
         }
-        kept.to_le_bytes()
+        retained.to_le_bytes()
     };
-    let kept: Vec<[u8; 8]> = words(mask).into_iter().map(thin).collect();
-    Bitmap::from_u8_vec(kept.into_flattened(), mask.len())
+    let retained: Vec<[u8; 8]> = words(mask).into_iter().map(thin).collect();
+    Bitmap::from_u8_vec(retained.into_flattened(), mask.len())
 }
 
 /// A row group that is being read.
-struct Piece<'a> {
+struct RowGroupReader<'a> {
     table: &'a Table,
     number: usize,
     /// The remaining rows, or `None` for all rows.
@@ -137,13 +139,13 @@ struct Piece<'a> {
     passed: Option<Bitmap>,
 }
 
-impl Piece<'_> {
+impl RowGroupReader<'_> {
     fn narrow(&mut self, still_needed: &dyn Fn(usize) -> bool) {
         let Some(passed) = self.passed.take().filter(|passed| passed.unset_bits() > 0) else {
             return;
         };
-        for (place, column) in self.batch.columns.iter_mut().enumerate() {
-            if self.is_read[place] && still_needed(place) {
+        for (index, column) in self.batch.columns.iter_mut().enumerate() {
+            if self.is_read[index] && still_needed(index) {
                 *column = column.filter(&passed);
             }
         }
@@ -159,12 +161,12 @@ impl Piece<'_> {
         columns: impl IntoIterator<Item = usize>,
         context: &mut Context<'_>,
     ) -> Result<()> {
-        for place in columns {
-            if !std::mem::replace(&mut self.is_read[place], true) {
-                self.batch.columns[place] =
+        for index in columns {
+            if !std::mem::replace(&mut self.is_read[index], true) {
+                self.batch.columns[index] =
                     self.table
                         .rows
-                        .read(context.files, self.number, place, self.mask.as_ref())?;
+                        .read(context.files, self.number, index, self.mask.as_ref())?;
             }
         }
         Ok(())
@@ -188,7 +190,7 @@ impl Scan {
             rows: mask.as_ref().map_or(rows.rows(number), Bitmap::set_bits),
             columns: vec![Array::ints(Vec::new()); width],
         };
-        let mut piece = Piece {
+        let mut reader = RowGroupReader {
             table: &self.table,
             number,
             mask,
@@ -198,58 +200,58 @@ impl Scan {
         };
         let used: Vec<BTreeSet<usize>> = self.conditions.iter().map(Expr::columns).collect();
         for (at, condition) in self.conditions.iter().enumerate() {
-            if condition.may_fail() || used[at].iter().any(|place| !piece.is_read[*place]) {
-                piece.narrow(&|place| {
-                    self.outputs.contains(&place)
-                        || used[at..].iter().any(|used| used.contains(&place))
+            if condition.may_fail() || used[at].iter().any(|index| !reader.is_read[*index]) {
+                reader.narrow(&|index| {
+                    self.outputs.contains(&index)
+                        || used[at..].iter().any(|used| used.contains(&index))
                 });
             }
-            if piece.batch.rows == 0 {
+            if reader.batch.rows == 0 {
                 return Ok(Batch::default());
             }
-            piece.read(used[at].iter().copied(), context)?;
-            let truths = condition.truths(&piece.batch)?;
-            piece.passed = Some(
-                piece
+            reader.read(used[at].iter().copied(), context)?;
+            let truths = condition.truths(&reader.batch)?;
+            reader.passed = Some(
+                reader
                     .passed
                     .as_ref()
                     .map_or(truths.clone(), |passed| passed & &truths),
             );
         }
-        piece.narrow(&|place| self.outputs.contains(&place));
-        if piece.batch.rows == 0 {
+        reader.narrow(&|index| self.outputs.contains(&index));
+        if reader.batch.rows == 0 {
             return Ok(Batch::default());
         }
-        piece.read(
+        reader.read(
             self.outputs
                 .iter()
                 .copied()
-                .filter(|place| *place != POSITION),
+                .filter(|index| *index != POSITION),
             context,
         )?;
-        let column = |place: &usize| match *place {
+        let column = |index: &usize| match *index {
             POSITION => {
                 let all = Array::ints(
                     (0..rows.rows(number))
                         .map(|row| (number << 32 | row) as i64)
                         .collect(),
                 );
-                piece
+                reader
                     .mask
                     .as_ref()
                     .map_or(all.clone(), |mask| all.filter(mask))
             }
-            place => piece.batch.columns[place].clone(),
+            index => reader.batch.columns[index].clone(),
         };
         Ok(Batch {
-            rows: piece.batch.rows,
+            rows: reader.batch.rows,
             columns: self.outputs.iter().map(column).collect(),
         })
     }
 
     /// Returns the next row group that may have rows.
-    fn next_piece(&mut self, context: &mut Context<'_>) -> Option<usize> {
-        self.pieces.find(|number| {
+    fn next_row_group(&mut self, context: &mut Context<'_>) -> Option<usize> {
+        self.row_groups.find(|number| {
             let may_match =
                 |condition| may_hold(condition, &|column| self.table.rows.zone(*number, column));
             let is_needed = self.conditions.iter().all(may_match);
@@ -262,12 +264,12 @@ impl Scan {
         })
     }
 
-    fn of_pieces(&self, pieces: Range<usize>) -> Scan {
+    fn with_row_groups(&self, row_groups: Range<usize>) -> Scan {
         Scan {
             table: self.table.clone(),
             conditions: self.conditions.clone(),
             outputs: self.outputs.clone(),
-            pieces,
+            row_groups,
             ready: Slices::default(),
             first: None,
             chosen: self.chosen.clone(),
@@ -296,7 +298,7 @@ impl Scan {
             .collect();
         let scan = Scan {
             outputs,
-            ..self.of_pieces(self.pieces.clone())
+            ..self.with_row_groups(self.row_groups.clone())
         };
         let input = Input {
             columns: columns.chain([var(POSITION, Type::Int64)]).collect(),
@@ -318,10 +320,10 @@ impl Scan {
     }
 }
 
-fn chosen_in(chosen: &[i64], piece: usize) -> &[i64] {
+fn chosen_in(chosen: &[i64], row_group: usize) -> &[i64] {
     let start_of =
-        |piece: usize| chosen.partition_point(|position| *position < (piece as i64) << 32);
-    &chosen[start_of(piece)..start_of(piece + 1)]
+        |row_group: usize| chosen.partition_point(|position| *position < (row_group as i64) << 32);
+    &chosen[start_of(row_group)..start_of(row_group + 1)]
 }
 
 impl Step for Scan {
@@ -331,7 +333,7 @@ impl Step for Scan {
         }
         self.ready = Slices::default();
         self.choose(context)?;
-        let Some(number) = self.next_piece(context) else {
+        let Some(number) = self.next_row_group(context) else {
             return Ok(None);
         };
         context.scanned.pieces += 1;
@@ -343,7 +345,7 @@ impl Step for Scan {
     fn keep_first(&mut self, order: Vec<SortKey>, rows: usize) {
         let keys: BTreeSet<usize> = order.iter().flat_map(|key| key.expr.columns()).collect();
         let saves_work = self.outputs.len() > keys.len() + 1
-            && self.pieces.len() > 1
+            && self.row_groups.len() > 1
             && !self.outputs.contains(&POSITION);
         self.first = (saves_work && rows <= MAX_CHOSEN).then_some((order, rows));
     }
@@ -354,8 +356,8 @@ impl Step for Scan {
     }
 
     fn next_part(&mut self, context: &mut Context<'_>) -> Option<Part> {
-        let number = self.next_piece(context)?;
-        Some(Box::new(self.of_pieces(number..number + 1)))
+        let number = self.next_row_group(context)?;
+        Some(Box::new(self.with_row_groups(number..number + 1)))
     }
 
     fn restrict(&mut self, column: usize, keys: &Arc<KeySet>) {

@@ -64,12 +64,12 @@ impl Order {
         ))
     }
 
-    pub fn compare(&self, one: u32, other: u32) -> Ordering {
-        let (one, other) = (one as usize, other as usize);
+    pub fn compare(&self, left: u32, other: u32) -> Ordering {
+        let (left, other) = (left as usize, other as usize);
         let by = |key: &Key| {
-            let (order, is_reversed) = match (key.array.is_null(one), key.array.is_null(other)) {
-                (false, false) => (key.array.compare(one, other), key.descending),
-                (one, other) => (one.cmp(&other), key.nulls_first),
+            let (order, is_reversed) = match (key.array.is_null(left), key.array.is_null(other)) {
+                (false, false) => (key.array.compare(left, other), key.descending),
+                (left, other) => (left.cmp(&other), key.nulls_first),
             };
             if is_reversed { order.reverse() } else { order }
         };
@@ -103,25 +103,25 @@ impl Order {
                 .value(row)
                 .iter()
                 .zip((0..8).rev())
-                .map(|(byte, place)| u64::from(*byte) << (8 * place))
+                .map(|(byte, position)| u64::from(*byte) << (8 * position))
                 .sum(),
         };
         if *descending { !prefix } else { prefix }
     }
 
-    /// Returns the indexes of the first `most` rows in sort order.
-    fn first(&self, rows: usize, most: usize) -> Vec<u32> {
+    /// Returns the indexes of the first `limit` rows in sort order.
+    fn first(&self, rows: usize, limit: usize) -> Vec<u32> {
         let mut entries: Vec<(u64, u32)> = (0..rows)
             .map(|row| (self.prefix(row), row as u32))
             .collect();
-        let order = |one: &(u64, u32), other: &(u64, u32)| {
-            one.0
+        let order = |left: &(u64, u32), other: &(u64, u32)| {
+            left.0
                 .cmp(&other.0)
-                .then_with(|| self.compare(one.1, other.1).then(one.1.cmp(&other.1)))
+                .then_with(|| self.compare(left.1, other.1).then(left.1.cmp(&other.1)))
         };
-        if most < rows {
-            entries.select_nth_unstable_by(most, order);
-            entries.truncate(most);
+        if limit < rows {
+            entries.select_nth_unstable_by(limit, order);
+            entries.truncate(limit);
         }
         entries.sort_unstable_by(order);
         entries.iter().map(|(_, row)| *row).collect()
@@ -141,7 +141,7 @@ pub fn sorted_order(keys: Vec<Array>, rows: usize) -> Vec<u32> {
 struct Sort {
     input: Input,
     keys: Vec<SortKey>,
-    most: usize,
+    limit: usize,
     output: Option<Output>,
     memory: Reservation,
 }
@@ -153,15 +153,15 @@ enum Output {
     Merged(Vec<(Run, Batch)>),
 }
 
-pub(super) fn build(mut input: Input, keys: Vec<SortKey>, most: Option<usize>) -> Input {
+pub(super) fn build(mut input: Input, keys: Vec<SortKey>, limit: Option<usize>) -> Input {
     let (keys, columns) = (placed_keys(keys, &input.columns), input.columns.clone());
-    if let Some(rows) = most {
+    if let Some(rows) = limit {
         input.step.keep_first(keys.clone(), rows);
     }
     let step = Sort {
         input: input.gathered(),
         keys,
-        most: most.unwrap_or(usize::MAX),
+        limit: limit.unwrap_or(usize::MAX),
         output: None,
         memory: Reservation::new("sorting"),
     };
@@ -175,19 +175,19 @@ impl Sort {
     fn first(&self, batches: Vec<Batch>) -> Result<(Batch, Vec<u32>)> {
         let all = Batch::concat(batches);
         check_rows(all.rows)?;
-        let first = Order::of(&self.keys, &all)?.first(all.rows, self.most);
+        let first = Order::of(&self.keys, &all)?.first(all.rows, self.limit);
         Ok((all, first))
     }
 
     /// Returns a condition that holds only for rows that come after the last of these sorted rows.
-    fn cutoff(&self, kept: &Batch) -> Result<Option<Expr>> {
+    fn cutoff(&self, top_rows: &Batch) -> Result<Option<Expr>> {
         let SortKey {
             expr, descending, ..
         } = &self.keys[0];
-        if kept.rows == 0 || expr.subtype.is_composite() || expr.subtype == Subtype::Jsonb {
+        if top_rows.rows == 0 || expr.subtype.is_composite() || expr.subtype == Subtype::Jsonb {
             return Ok(None);
         }
-        let last = expr.eval(&kept.slice(kept.rows - 1, 1))?.get(0);
+        let last = expr.eval(&top_rows.slice(top_rows.rows - 1, 1))?.get(0);
         let comparison = if *descending {
             Comparison::GreaterOrEqual
         } else {
@@ -213,15 +213,16 @@ impl Sort {
                 batch.size() + batch.rows * Order::BYTES_PER_ROW,
             )?;
 
-            if rows / 2 > self.most {
+            if rows / 2 > self.limit {
                 batches.push(batch);
                 let (all, first) = self.first(batches)?;
-                let kept = all.take(&first).compact();
+                let top_rows = all.take(&first).compact();
                 self.memory.resize(
                     context.budget,
-                    kept.size() + kept.rows * Order::BYTES_PER_ROW,
+                    top_rows.size() + top_rows.rows * Order::BYTES_PER_ROW,
                 )?;
-                (is_too_late, rows, batches) = (self.cutoff(&kept)?, kept.rows, vec![kept]);
+                (is_too_late, rows, batches) =
+                    (self.cutoff(&top_rows)?, top_rows.rows, vec![top_rows]);
             } else if batch.rows > 0 {
                 batches.push(batch.compact());
             }
@@ -290,12 +291,12 @@ impl Sort {
                 .position(|row| sources[*row as usize].1)
                 .map_or(all.rows, |at| at + 1),
         );
-        let mut taken = vec![0; runs.len()];
+        let mut consumed = vec![0; runs.len()];
         order
             .iter()
-            .for_each(|row| taken[sources[*row as usize].0] += 1);
-        for ((_, pending), taken) in runs.iter_mut().zip(taken) {
-            *pending = pending.slice(taken, usize::MAX);
+            .for_each(|row| consumed[sources[*row as usize].0] += 1);
+        for ((_, pending), consumed) in runs.iter_mut().zip(consumed) {
+            *pending = pending.slice(consumed, usize::MAX);
         }
         Ok(all.take(&order))
     }
@@ -309,9 +310,9 @@ impl Step for Sort {
             .map_or_else(|| self.consume(context), Ok)?;
         let batch = match &mut output {
             Output::Sorted(all, order) => all.take(&order.take(BATCH_ROWS).collect::<Vec<_>>()),
-            Output::Merged(runs) => self.merge(runs, context)?.slice(0, self.most),
+            Output::Merged(runs) => self.merge(runs, context)?.slice(0, self.limit),
         };
-        self.most -= batch.rows;
+        self.limit -= batch.rows;
         self.output = Some(output);
         Ok((batch.rows > 0).then_some(batch))
     }

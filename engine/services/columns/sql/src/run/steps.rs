@@ -1,8 +1,8 @@
 //! Streaming operators, which process one batch at a time.
 
 use super::{
-    Context, Cursor, Input, KeySet, Reservation, Step, build, eval_outputs, parallel::Part, place,
-    placed,
+    Context, Cursor, Input, KeySet, Reservation, Step, build, column_index, eval_outputs,
+    parallel::Part, placed,
 };
 use crate::{
     Array, Batch, Builder, ErrorKind, Result, Value,
@@ -113,29 +113,29 @@ impl Step for Project {
 struct Limit {
     input: Input,
     skipped: usize,
-    most: usize,
+    limit: usize,
 }
 
-pub(super) fn limit(input: Input, skipped: usize, most: usize) -> Input {
+pub(super) fn limit(input: Input, skipped: usize, limit: usize) -> Input {
     Input {
         columns: input.columns.clone(),
         step: Box::new(Limit {
             input,
             skipped,
-            most,
+            limit,
         }),
     }
 }
 
 impl Step for Limit {
     fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
-        if self.most == 0 {
+        if self.limit == 0 {
             return Ok(None);
         }
         Ok(self.input.next(context)?.map(|batch| {
             let first = self.skipped.min(batch.rows);
-            let slice = batch.slice(first, self.most);
-            (self.skipped, self.most) = (self.skipped - first, self.most - slice.rows);
+            let slice = batch.slice(first, self.limit);
+            (self.skipped, self.limit) = (self.skipped - first, self.limit - slice.rows);
             slice
         }))
     }
@@ -189,7 +189,10 @@ struct Apply {
 
 pub(super) fn apply(input: Input, result: Var, subquery: Plan, outer: &BTreeSet<Id>) -> Input {
     let (outer, columns) = (
-        outer.iter().map(|id| place(*id, &input.columns)).collect(),
+        outer
+            .iter()
+            .map(|id| column_index(*id, &input.columns))
+            .collect(),
         [&input.columns[..], &[result]].concat(),
     );
     let memory = Reservation::new("a subquery");
@@ -211,9 +214,9 @@ pub(super) fn several_rows() -> crate::Error {
 }
 
 impl Apply {
-    fn answer(&mut self, values: Vec<Value>, context: &mut Context<'_>) -> Result<&Value> {
+    fn evaluate(&mut self, values: Vec<Value>, context: &mut Context<'_>) -> Result<&Value> {
         if !self.known.contains_key(&values) {
-            let columns = self.outer.iter().map(|place| self.input.columns[*place]);
+            let columns = self.outer.iter().map(|index| self.input.columns[*index]);
             let constants: Vec<(Var, Expr)> = columns
                 .zip(&values)
                 .map(|(var, value)| (var, Expr::literal(var.ty, value.clone())))
@@ -221,18 +224,18 @@ impl Apply {
             let mut plan = self.subquery.clone();
             plan.each_expr(&mut |expr| expr.substitute(&constants));
             let outputs = plan.outputs();
-            let (mut cursor, mut answer) = (Cursor::new(plan, &outputs), None);
+            let (mut cursor, mut result) = (Cursor::new(plan, &outputs), None);
             while let Some(batch) = cursor.next(context)? {
-                if answer.replace(batch.columns[0].get(0)).is_some() || batch.rows > 1 {
+                if result.replace(batch.columns[0].get(0)).is_some() || batch.rows > 1 {
                     return Err(several_rows());
                 }
             }
             self.memory.grow(
                 context.budget,
-                2 * values.iter().chain(&answer).map(Value::size).sum::<usize>(),
+                2 * values.iter().chain(&result).map(Value::size).sum::<usize>(),
             )?;
             self.known
-                .insert(values.clone(), answer.unwrap_or_default());
+                .insert(values.clone(), result.unwrap_or_default());
         }
         Ok(&self.known[&values])
     }
@@ -243,18 +246,18 @@ impl Step for Apply {
         let Some(mut batch) = self.input.next(context)? else {
             return Ok(None);
         };
-        let mut answers = Builder::new(self.result.ty);
+        let mut results = Builder::new(self.result.ty);
         for row in 0..if self.outer.is_empty() { 1 } else { batch.rows } {
             let values = self
                 .outer
                 .iter()
-                .map(|place| batch.columns[*place].get(row))
+                .map(|index| batch.columns[*index].get(row))
                 .collect();
-            answers.push(self.answer(values, context)?);
+            results.push(self.evaluate(values, context)?);
         }
         batch
             .columns
-            .push(Array::spread(answers.finish(), batch.rows));
+            .push(Array::spread(results.finish(), batch.rows));
         Ok(Some(batch))
     }
 

@@ -13,7 +13,7 @@ struct Unnest {
     /// The type of the elements, and the array.
     arrays: Vec<(Type, Expr)>,
     /// The indexes of the input columns that are passed on.
-    kept: Vec<usize>,
+    passthrough: Vec<usize>,
     is_outer: bool,
     /// The remaining input rows, and their arrays.
     pending: (Batch, Batch),
@@ -22,7 +22,7 @@ struct Unnest {
 pub(super) fn build(unnest: plan::Unnest, needed: &BTreeSet<Id>, used: &BTreeSet<Id>) -> Input {
     let added = unnest.added();
     let input = super::build(unnest.input, used).gathered();
-    let (kept, columns): (_, Vec<Var>) = input
+    let (passthrough, columns): (_, Vec<Var>) = input
         .columns
         .iter()
         .enumerate()
@@ -36,7 +36,7 @@ pub(super) fn build(unnest: plan::Unnest, needed: &BTreeSet<Id>, used: &BTreeSet
     let step = Unnest {
         input,
         arrays,
-        kept,
+        passthrough,
         is_outer: unnest.is_outer,
         pending: Default::default(),
     };
@@ -67,15 +67,15 @@ impl Step for Unnest {
                 .iter()
                 .map(|(_, array)| array.eval(&batch))
                 .collect::<Result<_>>()?;
-            let kept = self
-                .kept
+            let passthrough = self
+                .passthrough
                 .iter()
                 .map(|at| batch.columns[*at].clone())
                 .collect();
             self.pending = (
                 Batch {
                     rows: batch.rows,
-                    columns: kept,
+                    columns: passthrough,
                 },
                 Batch {
                     rows: batch.rows,

@@ -102,9 +102,9 @@ fn compute(window: &Window, ty: Type, all: &Batch, context: &Context<'_>) -> Res
         .transpose()?;
     let mut results = vec![Value::Null; all.rows];
     let mut joined_bytes = 0;
-    for rows in sorted.chunk_by(|one, other| partition.compare(*one, *other).is_eq()) {
+    for rows in sorted.chunk_by(|left, other| partition.compare(*left, *other).is_eq()) {
         context.check()?;
-        let groups = || rows.chunk_by(|one, other| order.compare(*one, *other).is_eq());
+        let groups = || rows.chunk_by(|left, other| order.compare(*left, *other).is_eq());
         let mut group_starts = Vec::new();
         if window
             .frame
@@ -187,11 +187,11 @@ impl Walk<'_> {
                     .partition_point(|row| match key.is_null(*row as usize) {
                         true => order.nulls_first,
                         false => {
-                            let place = key.compare_with(*row as usize, &reach);
+                            let ordering = key.compare_with(*row as usize, &reach);
                             (if order.descending {
-                                place.reverse()
+                                ordering.reverse()
                             } else {
-                                place
+                                ordering
                             } as isize)
                                 < side as isize
                         }
@@ -222,10 +222,10 @@ impl Walk<'_> {
     fn result(&mut self, at: usize) -> Value {
         let count = self.rows.len();
         let frame = self.frame(at);
-        let within = |place: i64, range: Range<usize>| {
-            usize::try_from(place)
+        let within = |position: i64, range: Range<usize>| {
+            usize::try_from(position)
                 .ok()
-                .filter(|place| range.contains(place))
+                .filter(|position| range.contains(position))
         };
         match &self.window.function {
             WindowFunction::RowNumber => (at as i64 + 1).into(),
@@ -307,16 +307,16 @@ impl Partial {
     }
 
     fn with(&self, other: &Partial, fold: &Fold) -> Partial {
-        let taken = |from: &Partial| (from.value.clone(), from.scale);
+        let value_of = |from: &Partial| (from.value.clone(), from.scale);
         let (value, scale) = match (fold, &self.value, &other.value) {
-            (_, Value::Null, _) => taken(other),
-            (_, _, Value::Null) => taken(self),
+            (_, Value::Null, _) => value_of(other),
+            (_, _, Value::Null) => value_of(self),
             (Fold::Sum, Value::Int(one), Value::Int(two)) => (
                 Value::Int(one.saturating_add(*two)),
                 self.scale.max(other.scale),
             ),
-            (Fold::Max, one, two) => taken(if one > two { self } else { other }),
-            (_, one, two) => taken(if one <= two { self } else { other }),
+            (Fold::Max, one, two) => value_of(if one > two { self } else { other }),
+            (_, one, two) => value_of(if one <= two { self } else { other }),
         };
         Partial {
             value,

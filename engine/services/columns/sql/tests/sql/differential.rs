@@ -33,11 +33,11 @@ fn difference(ours: &Rows, theirs: &Rows) -> Option<String> {
         ));
     }
     let is_same =
-        |((one, other), ty): ((&Option<String>, &Option<String>), &u32)| match (one, other) {
-            (Some(one), Some(other)) => {
-                is_same_value(one, other) || *ty == DOUBLE && is_close(one, other)
+        |((left, other), ty): ((&Option<String>, &Option<String>), &u32)| match (left, other) {
+            (Some(left), Some(other)) => {
+                is_same_value(left, other) || *ty == DOUBLE && is_close(left, other)
             }
-            _ => one == other,
+            _ => left == other,
         };
     let types = &theirs.types;
     let mut rows = ours.values.iter().zip(&theirs.values);
@@ -54,7 +54,7 @@ fn generated_statements_give_the_results_of_postgres() {
     };
     let seeds = env::var("HOLDFAST_SQL_SEEDS").unwrap_or("0..10".into());
     let (first, end) = seeds.split_once("..").unwrap();
-    let (mut valid, mut invalid, mut rejected, mut wrong) = (0, 0, Vec::new(), Vec::new());
+    let (mut valid, mut invalid, mut rejected, mut mismatches) = (0, 0, Vec::new(), Vec::new());
 
     for seed in first.parse().unwrap()..end.parse().unwrap() {
         let (mut ours, mut generator) = (Memory::default(), Generator::new(seed));
@@ -85,7 +85,7 @@ fn generated_statements_give_the_results_of_postgres() {
             valid += 1;
             let located = |problem| format!("seed {seed}: {sql}\n    {problem}");
             match found {
-                Ok(rows) => wrong.extend(difference(&rows, &expected).map(located)),
+                Ok(rows) => mismatches.extend(difference(&rows, &expected).map(located)),
                 Err(error) => rejected.push(located(error)),
             }
         }
@@ -93,7 +93,7 @@ fn generated_statements_give_the_results_of_postgres() {
 
     println!(
         "{valid} statements compared: {} differ, {} are rejected. PostgreSQL rejects {invalid} more.",
-        wrong.len(),
+        mismatches.len(),
         rejected.len()
     );
     let shortest = |problems: &mut Vec<String>| {
@@ -101,7 +101,7 @@ fn generated_statements_give_the_results_of_postgres() {
         problems[..problems.len().min(20)].join("\n")
     };
     println!("Rejected:\n{}", shortest(&mut rejected));
-    assert!(wrong.is_empty(), "{}", shortest(&mut wrong));
+    assert!(mismatches.is_empty(), "{}", shortest(&mut mismatches));
     assert!(rejected.len() * 20 <= valid);
     assert!(
         invalid * 10 <= valid,

@@ -39,11 +39,11 @@ fn database() -> Memory {
 fn threads_do_not_change_a_result() {
     let mut database = database();
     for sql in LARGE.iter().step_by(2).chain(&SMALL) {
-        let [alone, parallel] = [0, 3].map(|workers| {
+        let [serial, parallel] = [0, 3].map(|workers| {
             database.workers = workers;
             database.run(sql).unwrap().values
         });
-        assert!(!alone.is_empty() && alone == parallel, "{sql}");
+        assert!(!serial.is_empty() && serial == parallel, "{sql}");
     }
 }
 

@@ -39,12 +39,12 @@ fn check_record(
             .map(str::to_owned)
             .collect::<Vec<_>>()
     };
-    let (one, other) = (words(&found), words(expected));
-    let is_same = one.len() == other.len()
-        && one
+    let (left, other) = (words(&found), words(expected));
+    let is_same = left.len() == other.len()
+        && left
             .iter()
             .zip(&other)
-            .all(|(one, other)| is_same_value(one, other));
+            .all(|(left, other)| is_same_value(left, other));
     match is_same && head.strip_prefix("query ").unwrap_or_default() == types {
         true => Ok(()),
         false => Err(format!("found types {types} and rows\n{found}")),

@@ -28,23 +28,23 @@ trait Database {
 
 /// Returns whether two values are equal. Numbers may differ in trailing zeros, and beyond their twelfth digit if they
 /// have more than eight decimal places.
-fn is_same_value(one: &str, other: &str) -> bool {
-    let places = |text: &str| {
+fn is_same_value(left: &str, other: &str) -> bool {
+    let decimals = |text: &str| {
         text.split_once('.')
-            .map_or(0, |(_, places)| places.trim_end_matches('0').len())
+            .map_or(0, |(_, decimals)| decimals.trim_end_matches('0').len())
     };
-    let is_inexact = |text: &str| places(text) > 8;
+    let is_inexact = |text: &str| decimals(text) > 8;
     let trimmed = |text: &str| match text.contains('.') {
         true => text.trim_end_matches('0').trim_end_matches('.').to_owned(),
         false => text.to_owned(),
     };
     let is_number = |text: &str| text.parse::<f64>().is_ok();
-    one == other
-        || is_number(one) && trimmed(one) == trimmed(other)
-        || (is_inexact(one) || is_inexact(other)) && is_close(one, other)
+    left == other
+        || is_number(left) && trimmed(left) == trimmed(other)
+        || (is_inexact(left) || is_inexact(other)) && is_close(left, other)
 }
 
-fn is_close(one: &str, other: &str) -> bool {
-    let numbers = one.parse::<f64>().ok().zip(other.parse::<f64>().ok());
-    numbers.is_some_and(|(one, other)| (one - other).abs() <= 1e-12 * one.abs().max(1.0))
+fn is_close(left: &str, other: &str) -> bool {
+    let numbers = left.parse::<f64>().ok().zip(other.parse::<f64>().ok());
+    numbers.is_some_and(|(left, other)| (left - other).abs() <= 1e-12 * left.abs().max(1.0))
 }

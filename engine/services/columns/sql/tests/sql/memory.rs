@@ -144,7 +144,7 @@ impl Memory {
                     match constraint {
                         Constraint::Key(name, _, columns) => rules
                             .keys
-                            .push((name.unwrap_or_default(), rules.places(&columns)?)),
+                            .push((name.unwrap_or_default(), rules.column_indexes(&columns)?)),
                         Constraint::Check(name, sql) => {
                             rules.checks.push((name.unwrap_or_default(), sql))
                         }
@@ -212,7 +212,7 @@ impl Memory {
             _ if is_clickhouse && (ty.element().is_some() || ty.to_string() == "map") => {
                 list::in_clickhouse(*ty, &value).map(Some)
             }
-            Value::Bool(truth) if is_clickhouse => Ok(Some(u8::from(truth).to_string())),
+            Value::Bool(flag) if is_clickhouse => Ok(Some(u8::from(flag).to_string())),
             Value::Bool(_) => Ok(Some(ty.ty.show(&value)[..1].to_owned())),
             _ => Ok(Some(ty.ty.show(&value))),
         };

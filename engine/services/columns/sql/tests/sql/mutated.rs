@@ -78,8 +78,8 @@ fn no_statement_panics() {
         statements.extend((0..30).map(|_| generator.change()));
 
         for _ in 0..2000 {
-            let [one, other] = [(); 2].map(|()| statements.choose(&mut rng).unwrap());
-            let sql = mutated(&mut rng, one, other);
+            let [statement, other] = [(); 2].map(|()| statements.choose(&mut rng).unwrap());
+            let sql = mutated(&mut rng, statement, other);
             let result = catch_unwind(AssertUnwindSafe(|| database.run(&sql)));
             assert!(result.is_ok(), "seed {seed}: {sql}");
         }

@@ -14,7 +14,7 @@ use holdfast_cli::{
     Connection, Failure, finish,
     os::{
         exists,
-        files::{is_folder, read_input, real_path},
+        files::{is_directory, read_input, real_path},
     },
     print_json,
 };
@@ -114,7 +114,7 @@ impl Sitemap {
             let url = whole(site).and_then(|site| {
                 Url::parse(&site).map_err(|error| format!("`{site}` is not a valid URL: {error}"))
             });
-            url.map_err(|why| Stopped::Usage(format!("--site: {why}")))
+            url.map_err(|reason| Stopped::Usage(format!("--site: {reason}")))
         });
         let is_file = |source: &&String| *source == "-" || exists(source.as_ref());
         let files = self.sources.iter().filter(is_file).count();
@@ -136,7 +136,7 @@ impl Sitemap {
                 .out
                 .extension()
                 .is_some_and(|ending| ending == "xml" || ending == "gz")
-                && !is_folder(&self.out) =>
+                && !is_directory(&self.out) =>
             {
                 Err(Stopped::Usage(
                     "--out must be a directory; the file is always named sitemap.xml".to_owned(),
@@ -198,7 +198,10 @@ impl Sitemap {
             1 => String::new(),
             files => format!(" in {} files plus an index", files - 1),
         };
-        let (path, site) = (out.folder.join("sitemap.xml"), site.trim_end_matches('/'));
+        let (path, site) = (
+            out.directory.join("sitemap.xml"),
+            site.trim_end_matches('/'),
+        );
         writeln!(
             io::stdout(),
             "{urls} URLs{parts}: {}\nfor robots.txt: Sitemap: {site}/sitemap.xml",
@@ -237,10 +240,11 @@ impl Sitemap {
                         job.waiting
                     );
                 }
-                let made =
+                let generated =
                     of_standalone_job(host, crawler.tables(), &job.id, site, self.gzip()).await;
-                let made = made.map_err(|problem| Stopped::Failed(problem.detail))?;
-                made.files
+                let generated = generated.map_err(|problem| Stopped::Failed(problem.detail))?;
+                generated
+                    .files
                     .iter()
                     .try_for_each(|(name, bytes)| out.stage(name, bytes))?;
                 if out.replacement.has_missing() {
@@ -250,7 +254,11 @@ impl Sitemap {
                     })
                     .await?;
                 }
-                self.conclude(connection, &out, &Written::new(&made.base, &made.summary))?;
+                self.conclude(
+                    connection,
+                    &out,
+                    &Written::new(&generated.base, &generated.summary),
+                )?;
             }
             Ok(())
         };
@@ -270,25 +278,29 @@ impl Sitemap {
         let client = connection
             .client_for(host, Some(std::time::Duration::from_secs(600)))
             .await?;
-        let asked = SitemapRequest {
+        let sitemap_request = SitemapRequest {
             job: job.to_owned(),
             site: site.map(String::from),
         };
-        let listed = client.ask::<Sitemaps>(&asked).await?;
+        let listed = client.ask::<Sitemaps>(&sitemap_request).await?;
         for file in listed.files {
-            let wanted = FileRequest {
-                job: asked.job.clone(),
+            let file_request = FileRequest {
+                job: sitemap_request.job.clone(),
                 name: file.name,
-                site: asked.site.clone(),
+                site: sitemap_request.site.clone(),
             };
-            let (target, _) = request(SitemapFile::PATH, &SitemapFile::OPERATION, members(&wanted));
-            let answer = client
+            let (target, _) = request(
+                SitemapFile::PATH,
+                &SitemapFile::OPERATION,
+                members(&file_request),
+            );
+            let response = client
                 .send(&Call::new(http::Method::GET, target, Effect::Read))
                 .await?;
-            if !answer.status.is_success() {
-                decode::<()>(&answer)?;
+            if !response.status.is_success() {
+                decode::<()>(&response)?;
             }
-            out.stage(&wanted.name, &answer.body)?;
+            out.stage(&file_request.name, &response.body)?;
         }
 
         let shown = client
@@ -472,8 +484,8 @@ impl Filling {
                     self.full.send(file).map_err(io::Error::other)
                 })
             }
-            Err((why, url)) => {
-                writer.omit(why, &url);
+            Err((reason, url)) => {
+                writer.omit(reason, &url);
                 Ok(())
             }
         }

@@ -1,7 +1,7 @@
 //! The output directory of a sitemap. Its files change only when the whole new sitemap is ready.
 
 use super::in_file;
-use holdfast_cli::os::files::{create_folder, read_input, remove_file, replace_file};
+use holdfast_cli::os::files::{create_directory, read_input, remove_file, replace_file};
 use holdfast_web::sitemap::{BYTE_LIMIT, File, Replacement};
 use std::{
     io,
@@ -9,7 +9,7 @@ use std::{
 };
 
 pub(super) struct Out {
-    pub folder: PathBuf,
+    pub directory: PathBuf,
     /// The names of the new files.
     pub names: Vec<String>,
     /// Accepts any new sitemap until [`Out::protect`] is called.
@@ -23,10 +23,10 @@ fn read_if_present(path: &Path) -> Vec<u8> {
 }
 
 impl Out {
-    pub fn new(folder: &Path) -> Out {
-        let earlier = read_if_present(&folder.join("sitemap.xml"));
+    pub fn new(directory: &Path) -> Out {
+        let earlier = read_if_present(&directory.join("sitemap.xml"));
         Out {
-            folder: folder.to_owned(),
+            directory: directory.to_owned(),
             names: Vec::new(),
             replacement: Replacement::default(),
             earlier: String::from_utf8(earlier).unwrap_or_default(),
@@ -38,7 +38,7 @@ impl Out {
         self.replacement.add_published(self.earlier.as_bytes());
         for name in File::parts_of(&self.earlier) {
             self.replacement
-                .add_published(&read_if_present(&self.folder.join(name)));
+                .add_published(&read_if_present(&self.directory.join(name)));
         }
     }
 
@@ -49,7 +49,7 @@ impl Out {
                 "`{name}` is not a valid sitemap file name"
             )));
         }
-        create_folder(&self.folder).map_err(in_file(&self.folder))?;
+        create_directory(&self.directory).map_err(in_file(&self.directory))?;
         self.names.push(name.to_owned());
         self.replacement.add_new(bytes);
 
@@ -58,7 +58,7 @@ impl Out {
     }
 
     fn staged(&self, name: &str) -> PathBuf {
-        self.folder.join(format!("{name}.new"))
+        self.directory.join(format!("{name}.new"))
     }
 
     /// Replaces the files that have changed, and removes the parts that the index no longer lists.
@@ -66,19 +66,19 @@ impl Out {
         self.replacement.check(urls).map_err(|incomplete| {
             io::Error::other(format!(
                 "{} was not replaced: {incomplete}. Try again later, or use --force to replace it",
-                self.folder.join("sitemap.xml").display()
+                self.directory.join("sitemap.xml").display()
             ))
         })?;
 
         for name in &self.names {
-            let path = self.folder.join(name);
+            let path = self.directory.join(name);
             read_input(&self.staged(name), BYTE_LIMIT as u64)
                 .and_then(|bytes| replace_file(&path, &bytes))
                 .map_err(in_file(&path))?;
         }
         File::parts_of(&self.earlier)
             .filter(|name| !self.names.iter().any(|own| own == name))
-            .try_for_each(|name| remove_file(&self.folder.join(name)))
+            .try_for_each(|name| remove_file(&self.directory.join(name)))
     }
 }
 

@@ -3,7 +3,7 @@
 use super::{Filling, in_file};
 use crate::{Stopped, warc};
 use holdfast_api::rfc3339;
-use holdfast_cli::os::files::{files_within, is_folder, modified, open_input, read_input};
+use holdfast_cli::os::files::{files_within, is_directory, modified, open_input, read_input};
 use holdfast_host::UnixTime;
 use holdfast_web::{
     Robots,
@@ -70,14 +70,14 @@ impl Source {
         let mut site = Site::default();
         for path in &self.paths {
             let name = path.to_string_lossy().to_ascii_lowercase();
-            if is_folder(path) {
+            if is_directory(path) {
                 let usage = || {
                     Stopped::Usage(
                         "a directory source requires the URL where it is published: --site https://example.com/"
                             .to_owned(),
                     )
                 };
-                self.folder(path, filling.site.as_ref().ok_or_else(usage)?, &mut site)?;
+                self.directory(path, filling.site.as_ref().ok_or_else(usage)?, &mut site)?;
             } else if is_archive(path) {
                 warc::read(path, |record| {
                     site.archived(&record, &mut filling.site);
@@ -107,26 +107,30 @@ impl Source {
             .for_each(|(url, facts)| survey.see(url, facts));
         let ranked = survey.rank(self.news.clone());
         for (url, facts) in site.pages {
-            filling.add(ranked.listing(url.clone(), facts).map_err(|why| (why, url)))?;
+            filling.add(
+                ranked
+                    .listing(url.clone(), facts)
+                    .map_err(|reason| (reason, url)),
+            )?;
         }
         Ok(site.statuses)
     }
 
-    fn folder(&self, folder: &Path, base: &Url, site: &mut Site) -> Result<(), Stopped> {
+    fn directory(&self, directory: &Path, base: &Url, site: &mut Site) -> Result<(), Stopped> {
         // robots.txt applies only at the root of a host.
-        let file = read_input(&folder.join("robots.txt"), PAGE_BYTES)
+        let file = read_input(&directory.join("robots.txt"), PAGE_BYTES)
             .ok()
             .filter(|_| base.path() == "/");
         let robots = Robots::parse(
             &file.unwrap_or_default(),
             &ProductToken::new("holdfast").expect("a token"),
         );
-        for path in files_within(folder)
-            .map_err(in_file(folder))?
+        for path in files_within(directory)
+            .map_err(in_file(directory))?
             .iter()
             .filter(|path| is_html(path))
         {
-            let within = path.strip_prefix(folder).unwrap_or(path);
+            let within = path.strip_prefix(directory).unwrap_or(path);
             if ["404.html", "404/index.html", "500.html", "50x.html"]
                 .iter()
                 .any(|error| within == *error)
@@ -154,7 +158,9 @@ impl Source {
                 .rsplit_once('.')
                 .map_or(file.as_str(), |(stem, _)| stem);
             let mut names = match stem.strip_suffix("/index") {
-                Some(folder) => vec![format!("{folder}/"), folder.to_owned(), file.clone()],
+                Some(directory) => {
+                    vec![format!("{directory}/"), directory.to_owned(), file.clone()]
+                }
                 None if self.clean_urls => vec![stem.to_owned(), file.clone()],
                 None => vec![file.clone(), stem.to_owned(), format!("{stem}/")],
             };

@@ -87,7 +87,7 @@ pub(super) fn find_cluster(table: &Table<'_>) -> Result<Option<Cluster>, String>
     let columns = (0..table.names.len()).filter(|column| is_candidate(table, *column));
     let mut columns: Vec<(usize, Repeats)> =
         columns.map(|column| (column, Repeats::default())).collect();
-    table.each(|row, cells| {
+    table.for_each_row(|row, cells| {
         let [variant, unit] = [row.name, row.unit].map(|text| xxh3_64(text.as_bytes()));
         for (column, repeats) in columns
             .iter_mut()

@@ -218,10 +218,10 @@ impl<'t> Table<'t> {
     }
 
     pub fn read(&self, column: usize, cell: &str) -> Reading {
-        let truth = [["false", "no"], ["true", "yes"]]
+        let boolean = [["false", "no"], ["true", "yes"]]
             .iter()
             .position(|words| words.iter().any(|word| word.eq_ignore_ascii_case(cell)));
-        let value = truth
+        let value = boolean
             .map(|bit| bit as f64)
             .or_else(|| number(cell, self.marks[column])?.parse().ok());
         match value.filter(|value: &f64| value.abs() <= MAX_VALUE) {
@@ -270,7 +270,7 @@ impl<'t> Table<'t> {
     }
 
     /// Passes each row to `take` as an exposure, with its cells.
-    pub fn each(
+    pub fn for_each_row(
         &self,
         mut take: impl FnMut(&Row<'_>, &[Cow<'_, str>]) -> Result<(), String>,
     ) -> Result<u64, String> {
@@ -379,7 +379,7 @@ impl<'t> Table<'t> {
     fn count_units(&mut self, variant: &Column) -> Result<(), String> {
         let mut variants = variant.values.clone();
         let (mut seen, mut repeated) = (BTreeSet::new(), BTreeSet::new());
-        let skipped = self.each(|row, _| {
+        let skipped = self.for_each_row(|row, _| {
             let hash = xxh3_128(row.unit.as_bytes());
             if self.unit.is_some() && !seen.insert(hash) {
                 repeated.insert(hash);

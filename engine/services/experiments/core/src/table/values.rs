@@ -102,7 +102,7 @@ pub(super) fn add_values(
     };
 
     let mut repeated: BTreeMap<String, Unit> = BTreeMap::new();
-    table.each(|row, cells| {
+    table.for_each_row(|row, cells| {
         let values =
             table
                 .metrics
@@ -155,7 +155,7 @@ fn describe_repeats(
 
     let column = &table.names[column];
     let differing = repeated.values().filter_map(|unit| unit.differing).min();
-    let how = match (table.options.aggregation, differing) {
+    let explanation = match (table.options.aggregation, differing) {
         (None, Some(line)) => {
             return Err(format!(
                 "line {line} repeats a `{column}` with other values, so the file does not have one row per unit: combine a \
@@ -169,7 +169,7 @@ fn describe_repeats(
         (Some(Aggregation::First | Aggregation::Rows), _) => "Only the first counts",
     };
     Ok(Some(format!(
-        "{} values of `{column}` have several rows. {how}.",
+        "{} values of `{column}` have several rows. {explanation}.",
         count(repeated.len() as u64)
     )))
 }

@@ -134,18 +134,18 @@ fn assert_share(holds: impl Fn(usize) -> bool, expected: f64) {
 
 #[test]
 fn experiments_of_a_layer_have_no_unit_in_common() {
-    let one = outcomes(&json!({"id": "one", "layer": "l", "traffic": 0.3}), 0);
+    let first = outcomes(&json!({"id": "one", "layer": "l", "traffic": 0.3}), 0);
     let two = outcomes(&json!({"id": "two", "layer": "l", "traffic": 0.7}), 3_000);
     let apart = outcomes(&json!({"id": "three", "layer": "k", "traffic": 0.5}), 0);
-    assert_share(|at| one[at].is_ok() != two[at].is_ok(), 1.0);
-    assert_share(|at| one[at].as_deref() == Ok("new"), 0.15);
-    assert_share(|at| one[at].is_ok() && apart[at].is_ok(), 0.15);
+    assert_share(|at| first[at].is_ok() != two[at].is_ok(), 1.0);
+    assert_share(|at| first[at].as_deref() == Ok("new"), 0.15);
+    assert_share(|at| first[at].is_ok() && apart[at].is_ok(), 0.15);
 }
 
 #[test]
 fn factors_holdouts_and_experiments_are_independent() {
     let factors = json!([{"name": "a", "levels": [0, 1]}, {"name": "b", "levels": [0, 1]}]);
-    let held = outcomes(
+    let with_holdout = outcomes(
         &json!({"variants": null, "factors": factors, "holdout": {"name": "h", "share": "20%"}}),
         0,
     );
@@ -154,25 +154,25 @@ fn factors_holdouts_and_experiments_are_independent() {
         0,
     );
     for arm in ["0+0", "0+1", "1+0", "1+1"] {
-        assert_share(|at| held[at].as_deref() == Ok(arm), 0.2);
+        assert_share(|at| with_holdout[at].as_deref() == Ok(arm), 0.2);
         assert_share(
-            |at| held[at].as_deref() == Ok(arm) && other[at].as_deref() == Ok("new"),
+            |at| with_holdout[at].as_deref() == Ok(arm) && other[at].as_deref() == Ok("new"),
             0.05,
         );
     }
-    assert_share(|at| held[at].is_err() && other[at].is_err(), 0.1);
+    assert_share(|at| with_holdout[at].is_err() && other[at].is_err(), 0.1);
 }
 
 #[test]
 fn a_plan_with_the_salt_of_a_holdout_measures_it() {
-    let held = outcomes(&json!({"holdout": {"name": "h", "share": "7%"}}), 0);
+    let with_holdout = outcomes(&json!({"holdout": {"name": "h", "share": "7%"}}), 0);
     let measured = outcomes(
         &json!({"id": "all", "salt": "holdout/h", "variants": {"control": 7, "rest": 93}}),
         0,
     );
-    assert_share(|at| held[at] == Err(Skip::Holdout), 0.07);
+    assert_share(|at| with_holdout[at] == Err(Skip::Holdout), 0.07);
     assert_share(
-        |at| held[at].is_err() == (measured[at].as_deref() == Ok("control")),
+        |at| with_holdout[at].is_err() == (measured[at].as_deref() == Ok("control")),
         1.0,
     );
 }

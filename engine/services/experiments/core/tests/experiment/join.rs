@@ -157,12 +157,12 @@ fn plain_value(
     }
     if let Some(share) = metric.quantile {
         values.sort_by(f64::total_cmp);
-        let place = share.0 * values.len().saturating_sub(1) as f64;
+        let position = share.0 * values.len().saturating_sub(1) as f64;
         let ends = values
-            .get(place as usize)
-            .zip(values.get(place.ceil() as usize));
+            .get(position as usize)
+            .zip(values.get(position.ceil() as usize));
         return (
-            ends.map(|(low, high)| low + place.fract() * (high - low)),
+            ends.map(|(low, high)| low + position.fract() * (high - low)),
             None,
         );
     }

@@ -56,15 +56,15 @@ fn yaml_and_json_give_the_same_plan() {
 }
 
 #[track_caller]
-fn assert_refused(changes: &Value, words: &str) {
-    let why = Design::read(&plan(changes).to_string())
+fn assert_rejected(changes: &Value, words: &str) {
+    let reason = Design::read(&plan(changes).to_string())
         .map(|_| changes)
         .unwrap_err();
-    assert!(why.contains(words), "{changes}: {why}");
+    assert!(reason.contains(words), "{changes}: {reason}");
 }
 
 #[test]
-fn wrong_settings_are_refused() {
+fn wrong_settings_are_rejected() {
     let factor = |name| json!({"name": name, "levels": ["x", "y+z"]});
     let cases = json!([
         [{"id": "a b"}, "id:"], [{"id": null}, "`id`"], [{"layer": "-"}, "layer:"], [{"trafic": 1}, "unknown field"],
@@ -84,12 +84,12 @@ fn wrong_settings_are_refused() {
         [{"hypothesis": "x".repeat(70_000)}, "64 KiB"]
     ]);
     for case in cases.as_array().unwrap() {
-        assert_refused(&case[0], case[1].as_str().unwrap());
+        assert_rejected(&case[0], case[1].as_str().unwrap());
     }
 }
 
 #[test]
-fn wrong_metrics_are_refused() {
+fn wrong_metrics_are_rejected() {
     let cases = json!([
         [{"kind": "ratio"}, "a ratio requires"], [{"event": null}, "`event` is required"], [{"numerator": "e"}, "write"],
         [{"kind": "quantile"}, "between 0 and 1"], [{"quantile": 0.5}, "not allowed for other kinds"], [{"quantile": 1}, "not allowed for other kinds"],
@@ -107,7 +107,7 @@ fn wrong_metrics_are_refused() {
             .as_object_mut()
             .unwrap()
             .extend(case[0].as_object().unwrap().clone());
-        assert_refused(&json!({"metrics": [metric]}), case[1].as_str().unwrap());
+        assert_rejected(&json!({"metrics": [metric]}), case[1].as_str().unwrap());
     }
 }
 
@@ -158,7 +158,7 @@ fn odd_values() -> Value {
 fn mutated_plans_never_panic_and_survive_being_written() {
     let odd = odd_values();
     let (odd, mut rng) = (odd.as_array().unwrap(), ChaCha8Rng::seed_from_u64(1));
-    let whole = serde_json::to_value(Design::read(YAML).unwrap().plan).unwrap();
+    let original = serde_json::to_value(Design::read(YAML).unwrap().plan).unwrap();
     let mut data =
         Data::default()
             .with("control", 180, &[1.0, 2.0, 7.0])
@@ -168,7 +168,7 @@ fn mutated_plans_never_panic_and_survive_being_written() {
     }
     let mut accepted = 0;
     for round in 0..12_000 {
-        let mut plan = whole.clone();
+        let mut plan = original.clone();
         for _ in 0..=round % 2 {
             mutate(&mut plan, &odd[rng.random_range(0..odd.len())], &mut rng);
         }

@@ -41,10 +41,13 @@ fn a_factorial_design_has_main_effects_and_an_interaction() {
     ];
     let all = &report.metrics[0].comparisons;
     assert_eq!(all.len(), 3);
-    for (one, (name, effect, noise, status)) in all.iter().zip(expected) {
-        assert_eq!((one.name.as_str(), one.status), (name, status));
-        assert_close(one.absolute.unwrap().effect, effect);
-        assert_close(one.absolute.unwrap().stderr, noise / 99_f64.sqrt());
+    for (comparison, (name, effect, noise, status)) in all.iter().zip(expected) {
+        assert_eq!(
+            (comparison.name.as_str(), comparison.status),
+            (name, status)
+        );
+        assert_close(comparison.absolute.unwrap().effect, effect);
+        assert_close(comparison.absolute.unwrap().stderr, noise / 99_f64.sqrt());
     }
     assert_close(all[0].relative.unwrap().effect, 3.0 / 9.5);
     assert!(
@@ -63,7 +66,7 @@ fn guarded(margin: &str) -> Value {
 
 #[test]
 fn each_decision_is_reached() {
-    let (whole, running, stopped) = (
+    let (full, running, stopped) = (
         Horizon::Whole,
         Horizon::Running(3 * DAY),
         Horizon::Stopped(3 * DAY),
@@ -80,7 +83,7 @@ fn each_decision_is_reached() {
         (
             json!({}),
             10.0,
-            whole,
+            full,
             Decision::Inconclusive,
             Status::Unclear,
         ),
@@ -263,7 +266,10 @@ fn degenerate_data_gives_only_finite_numbers() {
         let design = design(
             &json!({"method": method, "cluster": cluster, "units": 500, "metrics": metrics}),
         );
-        for (control, new) in sides.iter().flat_map(|one| sides.map(|other| (one, other))) {
+        for (control, new) in sides
+            .iter()
+            .flat_map(|side| sides.map(|other| (side, other)))
+        {
             let data = Data::default()
                 .with("control", control.0, control.1)
                 .with("new", new.0, new.1);
@@ -321,7 +327,7 @@ fn shipping_waits_for_a_guardrail_with_an_open_window_and_not_for_one_that_stays
 }
 
 #[test]
-fn events_in_another_case_or_before_their_exposures_are_told() {
+fn events_in_another_case_or_before_their_exposures_are_reported() {
     let (mut miscased, mut early) = (two(12.0), two(12.0));
     miscased.events[0].name = "E".to_owned();
     early
@@ -378,7 +384,7 @@ fn a_ratio_needs_twenty_units_with_a_denominator() {
 }
 
 #[test]
-fn one_unit_with_most_events_decides_nothing() {
+fn one_unit_with_the_majority_of_events_decides_nothing() {
     let mut data = two(10.0);
     let bot = Line {
         value: Some(50.0),

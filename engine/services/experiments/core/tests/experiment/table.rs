@@ -53,7 +53,7 @@ fn the_tests_are_those_of_scipy() {
         report.metrics[0]
             .variants
             .iter()
-            .map(|one| one.units)
+            .map(|variant| variant.units)
             .sum::<u64>(),
         514
     );

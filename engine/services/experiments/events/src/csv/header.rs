@@ -91,7 +91,7 @@ pub fn find(
     let mut titles: Vec<Line<'_>> = Vec::new();
     let mut nearest: Option<(u64, Layout)> = None;
     for line in top_lines(text, Separators::new(delimiter)) {
-        let most_used = nearest.as_ref().map_or(0, |(_, near)| near.used.len());
+        let max_used = nearest.as_ref().map_or(0, |(_, near)| near.used.len());
         match Header::best(kind, options, line.rest, line.separators) {
             Some((header, extent)) if header.layout.missing().is_none() => {
                 if let Some(row) = titles.iter().find(|title| header.fits(title.text, options)) {
@@ -106,7 +106,7 @@ pub fn find(
                     line: line.number + extent.lines,
                 }));
             }
-            Some((header, _)) if header.layout.used.len() > most_used => {
+            Some((header, _)) if header.layout.used.len() > max_used => {
                 nearest = Some((line.number, header.layout));
             }
             _ => {}

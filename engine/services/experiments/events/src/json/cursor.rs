@@ -50,7 +50,7 @@ pub fn embedded<'a>(outer: &str, text: &str) -> Option<Vec<Member<'a>>> {
     let (mut cursor, mut members) = (Cursor { text, at: 0 }, Vec::new());
     cursor.expect(b'{').ok()?;
     cursor
-        .members(Place::Within(&outer.into()), &mut members)
+        .members(Nesting::Within(&outer.into()), &mut members)
         .ok()?;
 
     let owned = members.into_iter().map(|member| Member {
@@ -92,7 +92,7 @@ pub struct Member<'a> {
 
 /// The position of an object, which determines how its members are read.
 #[derive(Clone, Copy)]
-pub enum Place<'a, 'b> {
+pub enum Nesting<'a, 'b> {
     /// The outermost object, which may hold the list of rows.
     Top,
     /// An element of the list of rows.
@@ -142,34 +142,34 @@ impl<'a> Cursor<'a> {
     /// Reads the members of an object up to its end, or up to the list of rows. The cursor is after `{` or after a member's comma.
     pub fn members(
         &mut self,
-        place: Place<'a, '_>,
+        nesting: Nesting<'a, '_>,
         members: &mut Vec<Member<'a>>,
     ) -> Result<Reached, Stop> {
         while !self.eat(b'}')? {
             let key = self.string()?;
             self.expect(b':')?;
-            let (text, of_type) = match (self.peek()?, place) {
-                (b'[', Place::Top) if LISTS.contains(&&*key) && self.enter_list()? => {
+            let (text, of_type) = match (self.peek()?, nesting) {
+                (b'[', Nesting::Top) if LISTS.contains(&&*key) && self.enter_list()? => {
                     return Ok(Reached::List);
                 }
-                (b'{', Place::Top | Place::Listed) => {
+                (b'{', Nesting::Top | Nesting::Listed) => {
                     self.at += 1;
-                    self.members(Place::Within(&key), members)?;
+                    self.members(Nesting::Within(&key), members)?;
                     ("".into(), Type::Nested)
                 }
-                (b'[', Place::Top | Place::Listed) if PARAMETER_LISTS.contains(&&*key) => {
+                (b'[', Nesting::Top | Nesting::Listed) if PARAMETER_LISTS.contains(&&*key) => {
                     members.extend(parameters(&key, &self.by_serde()?));
                     ("".into(), Type::Nested)
                 }
-                (b'"', Place::Top | Place::Listed) if key == PROPERTIES => {
+                (b'"', Nesting::Top | Nesting::Listed) if key == PROPERTIES => {
                     let text = self.string()?;
                     members.extend(embedded(&key, &text).unwrap_or_default());
                     (text, Type::Text)
                 }
                 _ => self.value()?,
             };
-            let outer = match place {
-                Place::Within(outer) => Some(outer.clone()),
+            let outer = match nesting {
+                Nesting::Within(outer) => Some(outer.clone()),
                 _ => None,
             };
             members.push(Member {

@@ -17,21 +17,21 @@ pub enum Count {
 /// Parses a number, inferring its unit from its magnitude. Returns `None` for other cells, and for digits that may be a
 /// compact date.
 pub fn parse(cell: &str) -> Result<Option<Count>, String> {
-    let (whole, rest) = cell.split_at(cell.bytes().take_while(u8::is_ascii_digit).count());
+    let (integer, rest) = cell.split_at(cell.bytes().take_while(u8::is_ascii_digit).count());
     let decimals = match rest.as_bytes() {
         [] => "",
         [b'.' | b',', ..] if is_digits(&rest[1..]) => &rest[1..],
-        _ if whole.len() == 1 => return scientific(whole, rest),
+        _ if integer.len() == 1 => return scientific(integer, rest),
         _ => return Ok(None),
     };
-    Ok(match whole.len() {
-        5 => serial(whole, decimals).map(Count::Serial),
-        _ => epoch(whole, decimals).map(Count::Epoch),
+    Ok(match integer.len() {
+        5 => serial(integer, decimals).map(Count::Serial),
+        _ => epoch(integer, decimals).map(Count::Epoch),
     })
 }
 
-fn epoch(whole: &str, decimals: &str) -> Option<i64> {
-    let count: i64 = whole.parse().ok()?;
+fn epoch(integer: &str, decimals: &str) -> Option<i64> {
+    let count: i64 = integer.parse().ok()?;
     let (millionths, _) = fraction(decimals.as_bytes());
     let in_unit = |micros: i64| {
         count
@@ -51,9 +51,9 @@ fn epoch(whole: &str, decimals: &str) -> Option<i64> {
 }
 
 /// Parses a serial date, rounded to the nearest millisecond because its fraction is inexact.
-fn serial(whole: &str, decimals: &str) -> Option<i64> {
+fn serial(integer: &str, decimals: &str) -> Option<i64> {
     let part: f64 = format!("0.{decimals}").parse().ok()?;
-    let days = whole.parse::<i64>().ok()? - SERIAL_OF_1970;
+    let days = integer.parse::<i64>().ok()? - SERIAL_OF_1970;
     Some(days * DAY + (part * 86_400_000.0).round() as i64 * 1_000)
 }
 
@@ -75,6 +75,6 @@ fn scientific(first: &str, rest: &str) -> Result<Option<Count>, String> {
         return Err("is a timestamp that was rounded by a spreadsheet: export the column as text, or with full precision".into());
     }
     let digits = format!("{first}{decimals:0<power$}");
-    let (whole, decimals) = digits.split_at(power + 1);
-    Ok(epoch(whole, decimals).map(Count::Epoch))
+    let (integer, decimals) = digits.split_at(power + 1);
+    Ok(epoch(integer, decimals).map(Count::Epoch))
 }

@@ -178,20 +178,20 @@ pub fn day(text: &str) -> Option<WrittenDay> {
     match numbers[..] {
         [all] if all.len() == 8 && first == 0 => Day::parse(all).map(plain),
         // The words before the first number are a weekday, unless the month is among them.
-        [one, other] if one.len() <= 4 => {
+        [leading, other] if leading.len() <= 4 => {
             let day = Day::parse(&core.join(" "))
                 .or_else(|| Day::parse(&tokens[first.saturating_sub(1)..=last].join(" ")))?;
             Some(WrittenDay {
-                has_short_year: one.len() < 4 && other.len() < 4,
+                has_short_year: leading.len() < 4 && other.len() < 4,
                 ..plain(day)
             })
         }
         [year, _, _] if year.len() == 4 && core.len() == 3 => {
             Day::parse(&core.join("/")).map(plain)
         }
-        [one, _, year] if one.len() <= 2 && core.len() == 3 => Some(WrittenDay {
+        [leading, _, year] if leading.len() <= 2 && core.len() == 3 => Some(WrittenDay {
             day: Day::parse(&core.join("/"))?,
-            separator: text.split_once(one)?.1.chars().next(),
+            separator: text.split_once(leading)?.1.chars().next(),
             has_short_year: year.len() < 4,
         }),
         _ => None,

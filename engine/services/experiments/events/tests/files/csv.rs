@@ -41,7 +41,7 @@ fn an_empty_file_has_no_rows() {
 }
 
 #[test]
-fn doubtful_rows_are_refused_with_their_line() {
+fn doubtful_rows_are_rejected_with_their_line() {
     for (text, expected) in [
         (
             "time,user,event,value\n@,a,buy,39,7\n",
@@ -88,12 +88,12 @@ fn doubtful_rows_are_refused_with_their_line() {
             "line 1: this row is above the header",
         ),
     ] {
-        assert_refused(text, "{}", expected);
+        assert_rejected(text, "{}", expected);
     }
 }
 
 #[test]
-fn missing_and_overlong_cells_are_refused() {
+fn missing_and_overlong_cells_are_rejected() {
     for word in [
         "NULL",
         "\\N",
@@ -105,19 +105,19 @@ fn missing_and_overlong_cells_are_refused() {
         "#N/A",
         " ",
     ] {
-        assert_refused(&format!("time,user,event\n@,{word},b\n"), "{}", "on_error");
+        assert_rejected(&format!("time,user,event\n@,{word},b\n"), "{}", "on_error");
         assert_rows(
             &format!("time,user,event,value,id\n@,a,b,{word},{word}\n"),
             "{}",
             "@ a b",
         );
     }
-    assert_refused(
+    assert_rejected(
         &format!("time,user,event\n@,{},b\n", "a".repeat(513)),
         "{}",
         "512 bytes",
     );
-    assert_refused(
+    assert_rejected(
         &format!("time,user,event,note\n@,a,b,{}\n", "a".repeat(6 << 20)),
         "{}",
         "1 MiB",

@@ -1,6 +1,6 @@
 //! The exports of analytics products.
 
-use crate::{T, assert_refused, assert_rows, run};
+use crate::{T, assert_rejected, assert_rows, run};
 use holdfast_events::{Attributes, Kind, Row, read_with_attributes};
 use serde_json::{Value, json};
 
@@ -14,7 +14,7 @@ fn described(
         Vec::from_iter(rows.iter().map(Value::to_string)).join("\n"),
         Vec::new(),
     );
-    let mut each = |row: &Row<'_>, attributes: &Attributes<'_>| {
+    let mut on_row = |row: &Row<'_>, attributes: &Attributes<'_>| {
         all.push(describe(row, attributes));
         Ok(())
     };
@@ -23,7 +23,7 @@ fn described(
         &mut text.as_bytes(),
         &Default::default(),
         &Default::default(),
-        &mut each,
+        &mut on_row,
     )
     .unwrap();
     all
@@ -144,7 +144,7 @@ properties,event,distinct_id,timestamp
     let text = table.replace('@', T);
     let (exposures, _) = run(Kind::Exposures, &mut text.as_bytes(), &Default::default()).unwrap();
     assert_eq!(exposures, ["@ a test", "@ d control"]);
-    assert_refused(
+    assert_rejected(
         "event,distinct_id,timestamp,properties\nbuy,a,@,{cut",
         "{}",
         "line 2: `properties` is not a JSON object",

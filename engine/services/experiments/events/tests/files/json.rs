@@ -57,13 +57,13 @@ fn a_lesser_key_does_not_stand_in() {
     let both = r#"{"time":"@","event":"e","userId":"a","sessionId":"x","ms":1}"#;
     let lesser = r#"{"time":"@","event":"e","sessionId":"y","price":2}"#;
     let text = format!("{lesser}\n{both}");
-    assert_refused(&text, "{}", "line 1, column userId: the unit is missing");
+    assert_rejected(&text, "{}", "line 1, column userId: the unit is missing");
     assert_rows(
         &text,
         r#"{"columns":{"unit":"sessionId","value":"ms"}}"#,
         "@ y e|@ x e 1",
     );
-    assert_refused(
+    assert_rejected(
         &format!("{A}\n{}", r#"{"time":"@","event":"e","id":"7"}"#),
         "{}",
         "line 2, column user: the unit is missing",
@@ -71,7 +71,7 @@ fn a_lesser_key_does_not_stand_in() {
 }
 
 #[test]
-fn broken_text_is_refused_with_its_line() {
+fn broken_text_is_rejected_with_its_line() {
     for (shape, expected) in [
         ("[A,\nB", "line 2: unexpected end of JSON"),
         ("[A,\n{\"a\" 1}]", "line 2: invalid JSON"),
@@ -84,7 +84,7 @@ fn broken_text_is_refused_with_its_line() {
             "column value: the value is an object",
         ),
     ] {
-        assert_refused(&shape.replace('A', A).replace('B', B), "{}", expected);
+        assert_rejected(&shape.replace('A', A).replace('B', B), "{}", expected);
     }
     let text = format!("{A}\n{{\"time\":\"20\nwarning\n{{\"time\":\n{B}\n{{\"ti");
     let (rows, summary) = events(&text, r#"{"on_error":"skip"}"#).unwrap();

@@ -57,7 +57,7 @@ fn assert_rows(text: &str, settings: &str, expected: &str) {
 }
 
 #[track_caller]
-fn assert_refused(text: &str, settings: &str, expected: &str) {
+fn assert_rejected(text: &str, settings: &str, expected: &str) {
     let fault = events(text, settings)
         .map(|(rows, _)| rows.len())
         .expect_err(text)
@@ -115,7 +115,7 @@ fn an_error_of_the_caller_is_a_fault_of_the_row() {
 }
 
 #[test]
-fn other_formats_are_refused_by_name() {
+fn other_formats_are_rejected_by_name() {
     for (mut start, name) in [
         (&b"PK\x03\x04"[..], "xlsx"),
         (b"\x1F\x8B\x08", "gzip"),

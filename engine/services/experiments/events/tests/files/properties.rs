@@ -12,9 +12,9 @@ const SAMPLES: [&str; 4] = [
 ];
 
 /// A source that gives its bytes in pieces of random sizes.
-struct Pieces<'a>(&'a [u8], ChaCha8Rng);
+struct ChunkedReader<'a>(&'a [u8], ChaCha8Rng);
 
-impl Read for Pieces<'_> {
+impl Read for ChunkedReader<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> std::io::Result<usize> {
         let length = self.1.random_range(1..40).min(buffer.len());
         self.0.read(&mut buffer[..length])
@@ -22,7 +22,7 @@ impl Read for Pieces<'_> {
 }
 
 #[test]
-fn damaged_files_never_panic_and_pieces_do_not_matter() {
+fn corrupt_files_never_panic_and_chunking_does_not_matter() {
     let mut rng = ChaCha8Rng::seed_from_u64(3);
     let skip = options(r#"{"on_error":"skip"}"#);
     for round in 0..20_000 {
@@ -44,9 +44,9 @@ fn damaged_files_never_panic_and_pieces_do_not_matter() {
                 _ => drop(bytes.remove(at)),
             }
         }
-        let whole = run(Kind::Events, &mut bytes.as_slice(), &skip);
-        let pieces = run(Kind::Events, &mut Pieces(&bytes, rng.clone()), &skip);
-        assert_eq!(format!("{whole:?}"), format!("{pieces:?}"));
+        let unchunked = run(Kind::Events, &mut bytes.as_slice(), &skip);
+        let chunked = run(Kind::Events, &mut ChunkedReader(&bytes, rng.clone()), &skip);
+        assert_eq!(format!("{unchunked:?}"), format!("{chunked:?}"));
     }
 }
 

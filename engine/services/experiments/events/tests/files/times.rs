@@ -39,7 +39,7 @@ fn the_usual_spellings_are_read() {
 }
 
 #[test]
-fn doubtful_times_are_refused() {
+fn doubtful_times_are_rejected() {
     for (text, expected) in [
         ("2026-03-02 14:05:06 IST", "ambiguous"),
         ("2026-03-02 14:05:06 CST", "ambiguous"),
@@ -102,7 +102,7 @@ fn a_header_may_name_the_zone() {
     for header in ["Time (GMT+1)", "Date [Europe/Paris]", "time_cet"] {
         assert_rows(&file(header, "15:05:06"), "{}", "@ a b");
     }
-    assert_refused(&file("Time (IST)", "15:05:06"), "{}", "`time_zone`");
+    assert_rejected(&file("Time (IST)", "15:05:06"), "{}", "`time_zone`");
     assert_noted(&file("time", "15:05:06"), "{}", "read as UTC");
 }
 
@@ -132,12 +132,12 @@ fn other_rows_decide_the_order_of_day_and_month() {
         "@ a b|2026-03-13T00:00:00Z a b",
     );
     assert_noted(&file(&["2026-03-02"]), "{}", "midnight");
-    assert_refused(
+    assert_rejected(
         &file(&["13/3/2026", "3/13/2026"]),
         "{}",
         "contradicts line 2",
     );
-    assert_refused(
+    assert_rejected(
         &file(&["13/3/2026"]),
         r#"{"dates":"mdy"}"#,
         "contradicts the option `dates`",

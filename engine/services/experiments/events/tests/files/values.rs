@@ -36,7 +36,7 @@ fn the_usual_spellings_are_read() {
 }
 
 #[test]
-fn doubtful_values_are_refused() {
+fn doubtful_values_are_rejected() {
     for (values, expected) in [
         ("1,234", "`decimal`"),
         ("1.234|5", "`decimal`"),
@@ -53,9 +53,9 @@ fn doubtful_values_are_refused() {
         ("1e16", "out of range"),
         ("-1e999", "out of range"),
     ] {
-        assert_refused(&file(values), "{}", expected);
+        assert_rejected(&file(values), "{}", expected);
     }
-    assert_refused(
+    assert_rejected(
         "time,user,event,value,currency\n@,a,b,1,EUR\n@,a,b,1,USD\n",
         "{}",
         "line 3, column currency",
@@ -65,7 +65,7 @@ fn doubtful_values_are_refused() {
 #[test]
 fn evidence_beyond_the_look_ahead_may_contradict() {
     let text = file(&format!("1.234|{}39,7", "1|".repeat(200_000))).replace(';', "\t");
-    assert_refused(
+    assert_rejected(
         &text,
         "{}",
         "line 200003, column value: the decimal mark of `39,7` contradicts line 2",

@@ -134,7 +134,7 @@ impl Condition {
             let mut list = || match value.as_array() {
                 Some(list) => list
                     .iter()
-                    .map(|one| Condition::read(one, groups))
+                    .map(|item| Condition::read(item, groups))
                     .collect(),
                 None => {
                     groups
@@ -176,8 +176,10 @@ impl Condition {
     pub fn holds(&self, scope: Scope<'_>) -> bool {
         scope.spend(1)
             && match self {
-                Condition::All(all) => all.iter().all(|one| one.holds(scope)),
-                Condition::Any(any) => any.is_empty() || any.iter().any(|one| one.holds(scope)),
+                Condition::All(all) => all.iter().all(|condition| condition.holds(scope)),
+                Condition::Any(any) => {
+                    any.is_empty() || any.iter().any(|condition| condition.holds(scope))
+                }
                 Condition::Not(inner) => !inner.holds(scope),
                 Condition::Attribute(name, test) => test.holds(scope.get(name), scope),
                 Condition::Never => false,
@@ -195,30 +197,30 @@ impl Test {
         Test::In(ConstantList::new(values), case)
     }
 
-    fn regex(operator: &str, wanted: &Value, groups: &mut Groups) -> Option<Test> {
+    fn regex(operator: &str, operand: &Value, groups: &mut Groups) -> Option<Test> {
         let pattern = if operator.ends_with('i') {
-            Pattern::ignoring_case(wanted.as_str()?)?
+            Pattern::ignoring_case(operand.as_str()?)?
         } else {
-            Pattern::exact(wanted.as_str()?)?
+            Pattern::exact(operand.as_str()?)?
         };
         if pattern.is_inexact() {
             groups
                 .warnings
-                .push(format!("`{operator}: {wanted}` {INEXACT}"));
+                .push(format!("`{operator}: {operand}` {INEXACT}"));
         }
         Some(Test::Regex(pattern))
     }
 
-    fn read(wanted: &Value, case: Case, groups: &mut Groups) -> Test {
-        let operators = wanted.as_object().filter(|members| {
+    fn read(operand: &Value, case: Case, groups: &mut Groups) -> Test {
+        let operators = operand.as_object().filter(|members| {
             !members.is_empty() && members.keys().all(|name| name.starts_with('$'))
         });
         let Some(operators) = operators else {
-            return Test::Like(wanted.clone(), case);
+            return Test::Like(operand.clone(), case);
         };
         let tests = operators.iter();
         let mut tests: Vec<Test> = tests
-            .map(|(operator, wanted)| Test::operator(operator, wanted, groups))
+            .map(|(operator, operand)| Test::operator(operator, operand, groups))
             .collect();
         match tests.len() {
             1 => tests.remove(0),
@@ -226,24 +228,24 @@ impl Test {
         }
     }
 
-    fn operator(operator: &str, wanted: &Value, groups: &mut Groups) -> Test {
+    fn operator(operator: &str, operand: &Value, groups: &mut Groups) -> Test {
         let not = |test: Test| Test::Not(Box::new(test));
-        let version = |range| Test::Version(range, padded(wanted));
-        let order = |range| Test::Order(range, wanted.clone());
+        let version = |range| Test::Version(range, padded(operand));
+        let order = |range| Test::Order(range, operand.clone());
         let list = |case| {
-            wanted
+            operand
                 .as_array()
                 .map(|values| Test::one_of(values.clone(), case))
         };
-        let mut each = |case| {
-            let tests = wanted.as_array()?.iter();
+        let mut read_all = |case| {
+            let tests = operand.as_array()?.iter();
             Some(Test::Each(
-                tests.map(|one| Test::read(one, case, groups)).collect(),
+                tests.map(|item| Test::read(item, case, groups)).collect(),
             ))
         };
         let found = match operator {
-            "$eq" => Some(Test::Same(wanted.clone())),
-            "$ne" => Some(not(Test::Same(wanted.clone()))),
+            "$eq" => Some(Test::Same(operand.clone())),
+            "$ne" => Some(not(Test::Same(operand.clone()))),
             "$lt" => Some(order(Range::Below)),
             "$lte" => Some(order(Range::UpTo)),
             "$gt" => Some(order(Range::Above)),
@@ -259,32 +261,32 @@ impl Test {
             "$nin" => list(Case::Exact).map(not),
             "$nini" => list(Case::Folded).map(not),
             "$inGroup" => groups
-                .values(wanted)
+                .values(operand)
                 .map(|values| Test::one_of(values, Case::Exact)),
             "$notInGroup" => groups
-                .values(wanted)
+                .values(operand)
                 .map(|values| not(Test::one_of(values, Case::Exact))),
-            "$exists" if Val::from(wanted).is_true() => Some(Test::Exists),
+            "$exists" if Val::from(operand).is_true() => Some(Test::Exists),
             "$exists" => Some(not(Test::Exists)),
-            "$not" => Some(not(Test::read(wanted, Case::Exact, groups))),
+            "$not" => Some(not(Test::read(operand, Case::Exact, groups))),
             "$size" => Some(Test::Size(Box::new(Test::read(
-                wanted,
+                operand,
                 Case::Exact,
                 groups,
             )))),
-            "$all" => each(Case::Exact),
-            "$alli" => each(Case::Folded),
-            "$elemMatch" => Some(match Test::read(wanted, Case::Exact, groups) {
-                Test::Like(..) => Test::Member(Box::new(Condition::read(wanted, groups))),
+            "$all" => read_all(Case::Exact),
+            "$alli" => read_all(Case::Folded),
+            "$elemMatch" => Some(match Test::read(operand, Case::Exact, groups) {
+                Test::Like(..) => Test::Member(Box::new(Condition::read(operand, groups))),
                 test => Test::Element(Box::new(test)),
             }),
-            "$regex" | "$regexi" => Test::regex(operator, wanted, groups),
-            "$notRegex" | "$notRegexi" => Test::regex(operator, wanted, groups).map(not),
-            "$type" => wanted.as_str().map(|name| Test::Type(name.into())),
+            "$regex" | "$regexi" => Test::regex(operator, operand, groups),
+            "$notRegex" | "$notRegexi" => Test::regex(operator, operand, groups).map(not),
+            "$type" => operand.as_str().map(|name| Test::Type(name.into())),
             _ => None,
         };
         found.unwrap_or_else(|| {
-            groups.doubt(format!("the server cannot parse `{operator}: {wanted}`"));
+            groups.doubt(format!("the server cannot parse `{operator}: {operand}`"));
             Test::Never
         })
     }
@@ -294,27 +296,27 @@ impl Test {
         let items_that_are = || items().iter().filter(|item| !item.is_null());
         scope.spend(1)
             && match self {
-                Test::All(all) => all.iter().all(|one| one.holds(value, scope)),
+                Test::All(all) => all.iter().all(|item| item.holds(value, scope)),
                 Test::Not(inner) => !inner.holds(value, scope),
-                Test::Like(wanted, case) => is_like(value, wanted, *case),
-                Test::Same(wanted) => Val::from(value).is_same(&Val::from(wanted)),
-                Test::Order(range, wanted) => {
-                    let order = Val::from(value).order(&Val::from(wanted));
+                Test::Like(operand, case) => is_like(value, operand, *case),
+                Test::Same(operand) => Val::from(value).is_same(&Val::from(operand)),
+                Test::Order(range, operand) => {
+                    let order = Val::from(value).order(&Val::from(operand));
                     order.is_some_and(|order| range.allows(order))
                 }
-                Test::Version(range, wanted) => match value {
-                    Value::String(_) | Value::Number(_) => range.allows(padded(value).cmp(wanted)),
+                Test::Version(range, operand) => match value {
+                    Value::String(_) | Value::Number(_) => range.allows(padded(value).cmp(operand)),
                     _ => matches!(range, Range::Other),
                 },
                 Test::In(values, case) => {
-                    let is_in = |one: &Value| match one {
+                    let is_in = |item: &Value| match item {
                         Value::String(text) => values.contains(&Val::Text(folded(text, *case))),
                         other => values.contains(&Val::from(other)),
                     };
-                    let given = value
+                    let candidates = value
                         .as_array()
                         .map_or(std::slice::from_ref(value), Vec::as_slice);
-                    scope.spend(given.len() / ITEMS_PER_STEP) && given.iter().any(is_in)
+                    scope.spend(candidates.len() / ITEMS_PER_STEP) && candidates.iter().any(is_in)
                 }
                 Test::Exists => !value.is_null(),
                 Test::Size(test) => value.is_array() && test.holds(&items().len().into(), scope),
@@ -343,22 +345,22 @@ fn folded(text: &str, case: Case) -> Cow<'_, str> {
     }
 }
 
-fn is_equal(one: &Value, other: &Value, case: Case) -> bool {
-    match (one, other) {
-        (Value::String(one), Value::String(other)) => folded(one, case) == folded(other, case),
-        _ => Val::from(one).is_same(&Val::from(other)),
+fn is_equal(left: &Value, other: &Value, case: Case) -> bool {
+    match (left, other) {
+        (Value::String(left), Value::String(other)) => folded(left, case) == folded(other, case),
+        _ => Val::from(left).is_same(&Val::from(other)),
     }
 }
 
 /// Compares a value with a literal that appears in a condition without an operator.
-fn is_like(value: &Value, wanted: &Value, case: Case) -> bool {
-    match wanted {
-        Value::Bool(wanted) => !value.is_null() && Val::from(value).is_true() == *wanted,
-        Value::Array(_) | Value::Object(_) | Value::Null => value == wanted,
-        Value::String(_) | Value::Number(_) if value.is_string() && wanted.is_string() => {
-            is_equal(value, wanted, case)
+fn is_like(value: &Value, operand: &Value, case: Case) -> bool {
+    match operand {
+        Value::Bool(operand) => !value.is_null() && Val::from(value).is_true() == *operand,
+        Value::Array(_) | Value::Object(_) | Value::Null => value == operand,
+        Value::String(_) | Value::Number(_) if value.is_string() && operand.is_string() => {
+            is_equal(value, operand, case)
         }
-        _ => Val::from(value).is_like(&Val::from(wanted)),
+        _ => Val::from(value).is_like(&Val::from(operand)),
     }
 }
 

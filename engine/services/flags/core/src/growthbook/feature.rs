@@ -1,7 +1,7 @@
 use super::condition::{Condition, Groups, Scope};
 use crate::{
-    Answer, Flag, FlagSet, Reason,
-    bucket::growthbook_place,
+    Flag, FlagEvaluation, FlagSet, Reason,
+    bucket::growthbook_hash,
     depend::MAX_CHAIN,
     logic::MAX_STEPS,
     set::{Rules, Variant},
@@ -190,8 +190,8 @@ pub(crate) fn track(
     })
 }
 
-fn is_in(place: f64, [start, end]: [f64; 2]) -> bool {
-    (start..end).contains(&place)
+fn is_in(hash: f64, [start, end]: [f64; 2]) -> bool {
+    (start..end).contains(&hash)
 }
 
 impl Feature {
@@ -231,7 +231,12 @@ impl Feature {
     }
 
     /// Evaluates the feature for a context.
-    pub fn evaluate<'a>(&'a self, set: &'a FlagSet, flag: &'a Flag, context: &Value) -> Answer<'a> {
+    pub fn evaluate<'a>(
+        &'a self,
+        set: &'a FlagSet,
+        flag: &'a Flag,
+        context: &Value,
+    ) -> FlagEvaluation<'a> {
         let steps = Cell::new(MAX_STEPS);
         let scope = Scope {
             attributes: context,
@@ -239,9 +244,9 @@ impl Feature {
         };
         let found = self.find(set, &mut vec![&flag.key], scope);
         match found {
-            _ if steps.get() == 0 => Answer::too_long(),
-            Found::Variant(variant, reason) => variant.answer(reason),
-            Found::Circle | Found::Nothing => Answer::nothing(Reason::Default),
+            _ if steps.get() == 0 => FlagEvaluation::too_long(),
+            Found::Variant(variant, reason) => variant.resolve(reason),
+            Found::Circle | Found::Nothing => FlagEvaluation::nothing(Reason::Default),
         }
     }
 
@@ -398,25 +403,25 @@ impl Rule {
         match &self.then {
             Then::Pass => None,
             Then::Force(variant, share) => {
-                let place = || self.unit.place(scope);
+                let hash = || self.unit.hash(scope);
                 let is_in = match share {
                     Share::All => true,
                     Share::UpTo(0.0) => false,
-                    Share::UpTo(end) => place()? <= *end,
-                    Share::Range(range) => is_in(place()?, *range),
+                    Share::UpTo(end) => hash()? <= *end,
+                    Share::Range(range) => is_in(hash()?, *range),
                 };
                 is_in.then_some(variant)
             }
             Then::Draw(draw) => {
-                let place = self.unit.place(scope)?;
+                let hash = self.unit.hash(scope)?;
                 if let Some((name, start, end)) = &draw.namespace {
                     let user = hashed(scope, &self.unit.attribute)?;
-                    let place = growthbook_place(&format!("__{name}"), &user, 1)?;
-                    if !is_in(place, [*start, *end]) {
+                    let hash = growthbook_hash(&format!("__{name}"), &user, 1)?;
+                    if !is_in(hash, [*start, *end]) {
                         return None;
                     }
                 }
-                let chosen = draw.ranges.iter().position(|range| is_in(place, *range))?;
+                let chosen = draw.ranges.iter().position(|range| is_in(hash, *range))?;
                 let is_passing = draw.passing.get(chosen).copied().unwrap_or(false);
                 draw.variants.get(chosen).filter(|_| !is_passing)
             }
@@ -432,17 +437,17 @@ fn hashed<'c>(scope: Scope<'c>, attribute: &str) -> Option<Cow<'c, str>> {
 }
 
 impl Unit {
-    fn place(&self, scope: Scope<'_>) -> Option<f64> {
-        growthbook_place(&self.seed, &hashed(scope, &self.attribute)?, self.version)
+    fn hash(&self, scope: Scope<'_>) -> Option<f64> {
+        growthbook_hash(&self.seed, &hashed(scope, &self.attribute)?, self.version)
     }
 }
 
 impl Filter {
     fn lets_in(&self, scope: Scope<'_>) -> bool {
         let attribute = self.attribute.as_deref().unwrap_or("id");
-        let place = hashed(scope, attribute)
-            .and_then(|user| growthbook_place(&self.seed, &user, self.hash_version.unwrap_or(2)));
-        place.is_some_and(|place| self.ranges.iter().any(|range| is_in(place, *range)))
+        let hash = hashed(scope, attribute)
+            .and_then(|user| growthbook_hash(&self.seed, &user, self.hash_version.unwrap_or(2)));
+        hash.is_some_and(|hash| self.ranges.iter().any(|range| is_in(hash, *range)))
     }
 }
 
@@ -468,7 +473,7 @@ mod tests {
     use holdfast_fixtures::public;
 
     #[test]
-    fn places_and_ranges_are_those_of_growthbooks_libraries() {
+    fn hashes_and_ranges_match_growthbooks_libraries() {
         let Some(cases) = public("flags/growthbook/cases.json") else {
             return;
         };
@@ -484,38 +489,38 @@ mod tests {
                 serde_json::from_value(row[1][2].clone()).expect("weights");
             let count = row[1][0].as_u64().expect("a number") as usize;
             let coverage = row[1][1].as_f64().expect("a number");
-            let told = ranges(count, coverage, weights.as_deref());
-            for (one, other) in told
+            let actual = ranges(count, coverage, weights.as_deref());
+            for (left, other) in actual
                 .iter()
                 .flatten()
                 .zip(ranges_of(&row[2]).iter().flatten())
             {
-                assert!((one - other).abs() < 1e-9, "{row}: {told:?}");
+                assert!((left - other).abs() < 1e-9, "{row}: {actual:?}");
             }
         }
         let chosen = cases["chooseVariation"].as_array().expect("cases");
         for row in chosen {
-            let place = row[1].as_f64().expect("a number");
-            let told = ranges_of(&row[2])
+            let hash = row[1].as_f64().expect("a number");
+            let actual = ranges_of(&row[2])
                 .iter()
-                .position(|range| is_in(place, *range));
-            let told = told.map_or(-1, |place| place as i64);
-            assert_eq!(Some(told), row[3].as_i64(), "{row}");
+                .position(|range| is_in(hash, *range));
+            let actual = actual.map_or(-1, |hash| hash as i64);
+            assert_eq!(Some(actual), row[3].as_i64(), "{row}");
         }
         let spaces = cases["inNamespace"].as_array().expect("cases");
         for row in spaces {
             let (name, user) = (row[2][0].as_str(), row[1].as_str());
             let name = format!("__{}", name.expect("a name"));
-            let place = growthbook_place(&name, user.expect("a user"), 1).expect("a place");
+            let hash = growthbook_hash(&name, user.expect("a user"), 1).expect("a place");
             let range = [1, 2].map(|at| row[2][at].as_f64().expect("a number"));
-            assert_eq!(Some(is_in(place, range)), row[3].as_bool(), "{row}");
+            assert_eq!(Some(is_in(hash, range)), row[3].as_bool(), "{row}");
         }
-        let places = cases["hash"].as_array().expect("cases");
-        for row in places {
+        let hash_cases = cases["hash"].as_array().expect("cases");
+        for row in hash_cases {
             let [salt, unit] = [0, 1].map(|at| row[at].as_str().expect("a text"));
             let version = row[2].as_u64().expect("a number");
             assert_eq!(
-                growthbook_place(salt, unit, version),
+                growthbook_hash(salt, unit, version),
                 row[3].as_f64(),
                 "{row}"
             );
@@ -523,15 +528,15 @@ mod tests {
         let weights = cases["getEqualWeights"].as_array().expect("cases");
         for row in weights {
             let count = row[0].as_i64().expect("a number").max(0) as usize;
-            let told = ranges(count, 1.0, None);
+            let actual = ranges(count, 1.0, None);
             let expected = row[1].as_array().expect("weights");
-            assert_eq!(told.len(), expected.len(), "{row}");
-            for ([start, end], weight) in told.iter().zip(expected) {
+            assert_eq!(actual.len(), expected.len(), "{row}");
+            for ([start, end], weight) in actual.iter().zip(expected) {
                 let weight = weight.as_f64().expect("a number");
-                assert!((end - start - weight).abs() < 1e-7, "{row}: {told:?}");
+                assert!((end - start - weight).abs() < 1e-7, "{row}: {actual:?}");
             }
         }
-        let seen = [rows, chosen, spaces, places, weights].map(Vec::len);
+        let seen = [rows, chosen, spaces, hash_cases, weights].map(Vec::len);
         assert_eq!(seen, [7, 7, 8, 8, 3]);
     }
 }

@@ -42,7 +42,7 @@ pub(crate) fn feature(set: &FlagSet, flag: &Flag) -> Result<Value, String> {
                 return Err(drawn_otherwise("growthbook"));
             }
             Then::Split(Shares { by, parts, total }) => {
-                let place = |bucket: u32| f64::from(bucket) / f64::from(total);
+                let fraction = |bucket: u32| f64::from(bucket) / f64::from(total);
                 let mut end = 0;
                 for (name, weight) in parts {
                     let start = end;
@@ -50,7 +50,7 @@ pub(crate) fn feature(set: &FlagSet, flag: &Flag) -> Result<Value, String> {
                     rules.push(json!({
                         "condition": condition,
                         "force": value(Some(name)),
-                        "range": [place(start), place(end)],
+                        "range": [fraction(start), fraction(end)],
                         "seed": flag.key,
                         "hashAttribute": renamed(by),
                         "hashVersion": 2,

@@ -25,7 +25,7 @@ pub(super) struct Context<'c> {
     /// Seconds since the epoch.
     pub time: u64,
     /// The counter that is hashed to pick a random bucket.
-    pub draws: Option<&'c AtomicU64>,
+    pub rng: Option<&'c AtomicU64>,
 }
 
 impl<'c> Context<'c> {
@@ -176,7 +176,7 @@ impl Constraint {
         } else {
             Case::Exact
         };
-        let no = |what: &str| format!("never matches: `{value}` is not a valid {what}");
+        let no = |kind: &str| format!("never matches: `{value}` is not a valid {kind}");
         let (kind, range) = match file.operator.split_once('_') {
             Some((kind @ ("NUM" | "DATE" | "SEMVER"), range)) => (kind, comparison(range)),
             _ => ("", None),
@@ -243,14 +243,14 @@ impl Constraint {
                         Part::Any => text.contains(&value),
                     })
             }
-            Test::Number(range, wanted) => {
+            Test::Number(range, operand) => {
                 let number: Option<f64> = text.trim().parse().ok();
-                let order = number.and_then(|number| number.partial_cmp(wanted));
+                let order = number.and_then(|number| number.partial_cmp(operand));
                 order.is_some_and(|order| range.allows(order))
             }
-            Test::Version(range, wanted) => {
+            Test::Version(range, operand) => {
                 let version = Version::parse(&text);
-                version.is_ok_and(|version| range.holds(&version, wanted))
+                version.is_ok_and(|version| range.holds(&version, operand))
             }
             Test::Regex(regex) => regex.is_match(&text),
             Test::Network(networks) => is_in(&text, networks),
@@ -296,12 +296,12 @@ pub(super) fn is_in(address: &str, networks: &[Network]) -> bool {
     networks
         .iter()
         .any(|network| match (address, network.first) {
-            (IpAddr::V4(one), IpAddr::V4(other)) => {
-                let apart = (one.to_bits() ^ other.to_bits()).leading_zeros();
+            (IpAddr::V4(left), IpAddr::V4(other)) => {
+                let apart = (left.to_bits() ^ other.to_bits()).leading_zeros();
                 apart >= network.bits.min(32)
             }
-            (IpAddr::V6(one), IpAddr::V6(other)) => {
-                let apart = (one.to_bits() ^ other.to_bits()).leading_zeros();
+            (IpAddr::V6(left), IpAddr::V6(other)) => {
+                let apart = (left.to_bits() ^ other.to_bits()).leading_zeros();
                 apart >= network.bits.min(128)
             }
             _ => false,

@@ -21,7 +21,7 @@ pub(crate) fn for_clients(text: &str) -> Option<Result<String, Fault>> {
     }
     let features = features.as_array()?;
     let features: Result<Vec<Value>, Fault> =
-        features.iter().map(|one| feature(&file, one)).collect();
+        features.iter().map(|entry| feature(&file, entry)).collect();
     let segments = file.get("segments").cloned().unwrap_or(json!([]));
     let written =
         features.map(|features| json!({"version": 2, "features": features, "segments": segments}));
@@ -41,11 +41,11 @@ fn fault(field: String, reason: impl Into<String>) -> Fault {
 fn parts<'f>(file: &'f Map<String, Value>, list: &str, key: &str, name: &Value) -> Vec<&'f Value> {
     let all = file.get(list).and_then(Value::as_array);
     let own = all.into_iter().flatten();
-    own.filter(|one| one[key] == *name).collect()
+    own.filter(|entry| entry[key] == *name).collect()
 }
 
-fn feature(file: &Map<String, Value>, given: &Value) -> Result<Value, Fault> {
-    let name = &given["name"];
+fn feature(file: &Map<String, Value>, exported: &Value) -> Result<Value, Fault> {
+    let name = &exported["name"];
     let field = format!("features.{}", name.as_str().unwrap_or_default());
     let environments = parts(file, "featureEnvironments", "featureName", name);
     if environments.len() > 1 {
@@ -55,10 +55,10 @@ fn feature(file: &Map<String, Value>, given: &Value) -> Result<Value, Fault> {
     let environment = environments.first().copied().unwrap_or(&Value::Null);
     let all = parts(file, "featureStrategies", "featureName", name);
     let (disabled, used): (Vec<&Value>, Vec<&Value>) =
-        all.into_iter().partition(|one| one["disabled"] == true);
+        all.into_iter().partition(|entry| entry["disabled"] == true);
     let mut strategies = Vec::new();
-    for one in &used {
-        for segment in one["segments"].as_array().into_iter().flatten() {
+    for entry in &used {
+        for segment in entry["segments"].as_array().into_iter().flatten() {
             let known = file.get("segments").and_then(Value::as_array);
             let mut known = known.into_iter().flatten();
             if !known.any(|known| known["id"] == *segment && known["constraints"].is_array()) {
@@ -69,7 +69,7 @@ fn feature(file: &Map<String, Value>, given: &Value) -> Result<Value, Fault> {
                 return Err(fault(field, reason));
             }
         }
-        let mut strategy = (*one).clone();
+        let mut strategy = (*entry).clone();
         if let Some(members) = strategy.as_object_mut() {
             members.retain(|name, value| {
                 let is_read = ["name", "parameters", "constraints", "segments", "variants"];
@@ -82,14 +82,14 @@ fn feature(file: &Map<String, Value>, given: &Value) -> Result<Value, Fault> {
     let is_on = environment["enabled"] == true && (disabled.is_empty() || !used.is_empty());
     let variants = match &environment["variants"] {
         Value::Array(variants) if !variants.is_empty() => json!(variants),
-        _ => given.get("variants").cloned().unwrap_or(json!([])),
+        _ => exported.get("variants").cloned().unwrap_or(json!([])),
     };
     let dependencies = parts(file, "dependencies", "feature", name);
     let dependencies = dependencies
         .iter()
-        .flat_map(|one| one["dependencies"].as_array());
+        .flat_map(|entry| entry["dependencies"].as_array());
     let dependencies: Vec<&Value> = dependencies.flatten().collect();
-    let mut feature = given.as_object().cloned().unwrap_or_default();
+    let mut feature = exported.as_object().cloned().unwrap_or_default();
     feature.extend([
         ("enabled".to_owned(), is_on.into()),
         ("strategies".to_owned(), strategies.into()),

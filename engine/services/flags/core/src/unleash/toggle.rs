@@ -3,7 +3,7 @@ use super::{
     constraint::{Constraint, ConstraintFile, Context, Network, Text, is_in, networks},
 };
 use crate::{
-    Answer, Flag, FlagSet, Reason,
+    Flag, FlagEvaluation, FlagSet, Reason,
     bucket::{Algorithm, bucket},
     set::{Rules, Variant},
 };
@@ -76,13 +76,13 @@ struct Override {
 #[derive(Debug, Deserialize)]
 struct Parent {
     feature: String,
-    #[serde(default = "is_wanted_on")]
+    #[serde(default = "default_enabled")]
     enabled: bool,
     #[serde(default)]
     variants: Option<Vec<String>>,
 }
 
-fn is_wanted_on() -> bool {
+fn default_enabled() -> bool {
     true
 }
 
@@ -100,12 +100,12 @@ pub(crate) struct Toggle {
 #[derive(Debug)]
 struct Strategy {
     constraints: Vec<Constraint>,
-    who: Who,
+    audience: Audience,
     variants: Draw,
 }
 
 #[derive(Debug)]
-enum Who {
+enum Audience {
     Everybody,
     Users(BTreeSet<String>),
     Addresses(Vec<Network>),
@@ -180,8 +180,8 @@ impl Toggle {
         flag: &'a Flag,
         context: &Value,
         time: u64,
-        draws: Option<&AtomicU64>,
-    ) -> Answer<'a> {
+        rng: Option<&AtomicU64>,
+    ) -> FlagEvaluation<'a> {
         let reason = match self.strategies.is_empty() && !self.has_variants() {
             true => Reason::Static,
             false => Reason::TargetingMatch,
@@ -189,13 +189,13 @@ impl Toggle {
         let context = Context {
             all: context,
             time,
-            draws,
+            rng,
         };
         match (self.state(set, context), self.has_variants()) {
-            (State::On(Some(variant)), _) => variant.answer(reason),
-            (State::On(None), false) => flag.answer("on", reason),
-            (State::Off, false) => flag.answer("off", Reason::Default),
-            (_, true) => Answer::nothing(Reason::Default),
+            (State::On(Some(variant)), _) => variant.resolve(reason),
+            (State::On(None), false) => flag.resolve("on", reason),
+            (State::Off, false) => flag.resolve("off", Reason::Default),
+            (_, true) => FlagEvaluation::nothing(Reason::Default),
         }
     }
 
@@ -205,14 +205,14 @@ impl Toggle {
         set: &'a FlagSet,
         context: &Value,
         time: u64,
-        draws: &AtomicU64,
+        rng: &AtomicU64,
     ) -> State<'a> {
         self.state(
             set,
             Context {
                 all: context,
                 time,
-                draws: Some(draws),
+                rng: Some(rng),
             },
         )
     }
@@ -249,13 +249,13 @@ impl Parent {
             true => toggle.state(set, context),
             false => State::Off,
         };
-        let wanted = self.variants.as_ref().filter(|names| !names.is_empty());
-        match (state, wanted) {
+        let expected = self.variants.as_ref().filter(|names| !names.is_empty());
+        match (state, expected) {
             (State::Off, _) => !self.enabled,
             (State::On(_), _) if !self.enabled => false,
             (State::On(variant), Some(names)) => {
                 let name = variant.map_or("disabled", |variant| &variant.name);
-                names.iter().any(|wanted| wanted == name)
+                names.iter().any(|expected| expected == name)
             }
             (State::On(_), None) => true,
         }
@@ -291,16 +291,18 @@ impl Strategy {
         let is_right = |share: &f64| share.fract() == 0.0 && (0.0..=100.0).contains(share);
         let share: Option<f64> = text(percent).and_then(|text| text.trim().parse().ok());
         let share = share.filter(is_right);
-        let rollout = |of: &str| Who::Share {
+        let rollout = |of: &str| Audience::Share {
             of: of.to_owned(),
             group: text("groupId").unwrap_or_else(|| feature.to_owned()),
             percent: share.unwrap_or(0.0),
         };
         let stickiness = text("stickiness").unwrap_or_else(|| "default".to_owned());
-        let who = match file.name.as_str() {
-            "default" => Who::Everybody,
-            "userWithId" => Who::Users(list("userIds").into_iter().collect()),
-            "remoteAddress" => Who::Addresses(networks(list("IPs").iter().map(String::as_str))),
+        let audience = match file.name.as_str() {
+            "default" => Audience::Everybody,
+            "userWithId" => Audience::Users(list("userIds").into_iter().collect()),
+            "remoteAddress" => {
+                Audience::Addresses(networks(list("IPs").iter().map(String::as_str)))
+            }
             "gradualRolloutUserId" => rollout("userId"),
             "gradualRolloutSessionId" => rollout("sessionId"),
             "gradualRolloutRandom" => rollout("random"),
@@ -310,10 +312,10 @@ impl Strategy {
                     field,
                     format!("never matches: the server does not support strategy `{unknown}`"),
                 );
-                Who::Nobody
+                Audience::Nobody
             }
         };
-        if share.is_none() && matches!(who, Who::Share { .. }) {
+        if share.is_none() && matches!(audience, Audience::Share { .. }) {
             let field = format!("{field}.parameters.{percent}");
             notes.fault(&field, "must be an integer from 0 to 100");
         }
@@ -331,7 +333,7 @@ impl Strategy {
         let group = text("groupId").unwrap_or_else(|| feature.to_owned());
         Strategy {
             constraints,
-            who: if is_whole { who } else { Who::Nobody },
+            audience: if is_whole { audience } else { Audience::Nobody },
             variants: Draw::new(file.variants, &group, Some(stickiness)),
         }
     }
@@ -340,22 +342,23 @@ impl Strategy {
         self.constraints
             .iter()
             .all(|constraint| constraint.holds(context))
-            && match &self.who {
-                Who::Everybody => true,
-                Who::Nobody => false,
-                Who::Users(names) => {
+            && match &self.audience {
+                Audience::Everybody => true,
+                Audience::Nobody => false,
+                Audience::Users(names) => {
                     let user = context.get("userId");
                     user.is_some_and(|user| names.contains(&*user))
                 }
-                Who::Addresses(networks) => {
+                Audience::Addresses(networks) => {
                     let address = context.get("remoteAddress");
                     address.is_some_and(|address| is_in(&address, networks))
                 }
-                Who::Share { of, group, percent } => unit(context, of, &["userId", "sessionId"])
-                    .is_some_and(|unit| {
-                        let place = bucket(Algorithm::Unleash, group, &unit, 100);
-                        f64::from(place + 1) <= *percent
-                    }),
+                Audience::Share { of, group, percent } => {
+                    unit(context, of, &["userId", "sessionId"]).is_some_and(|unit| {
+                        let slot = bucket(Algorithm::Unleash, group, &unit, 100);
+                        f64::from(slot + 1) <= *percent
+                    })
+                }
             }
     }
 }
@@ -369,8 +372,8 @@ fn unit<'c>(context: Context<'c>, by: &str, usual: &[&str]) -> Option<Cow<'c, st
         "random" => None,
         field => return context.get(field),
     };
-    Some(usual.unwrap_or_else(|| match context.draws {
-        Some(draws) => draws.fetch_add(1, Ordering::Relaxed).to_string().into(),
+    Some(usual.unwrap_or_else(|| match context.rng {
+        Some(rng) => rng.fetch_add(1, Ordering::Relaxed).to_string().into(),
         None => context.all.to_string().into(),
     }))
 }
@@ -416,9 +419,9 @@ impl Draw {
         if self.total == 0 {
             return None;
         }
-        let is_meant = |one: &Override| {
-            let value = context.get(&one.context_name);
-            value.is_some_and(|value| one.values.iter().any(|wanted| wanted.0 == value))
+        let is_meant = |entry: &Override| {
+            let value = context.get(&entry.context_name);
+            value.is_some_and(|value| entry.values.iter().any(|expected| expected.0 == value))
         };
         let meant = self
             .variants
@@ -429,11 +432,11 @@ impl Draw {
         }
         let usual = ["userId", "sessionId", "remoteAddress"];
         let unit = unit(context, &self.by, &usual).or_else(|| unit(context, "random", &[]))?;
-        let place = bucket(Algorithm::UnleashVariants, &self.group, &unit, self.total);
+        let slot = bucket(Algorithm::UnleashVariants, &self.group, &unit, self.total);
         let mut end = 0;
         let chosen = self.variants.iter().find(|(_, weight, _)| {
             end = weight.saturating_add(end);
-            place < end
+            slot < end
         });
         chosen.map(|(variant, ..)| variant)
     }

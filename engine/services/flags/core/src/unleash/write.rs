@@ -113,7 +113,7 @@ fn percent(flag: &Flag, shares: &Shares<'_>) -> Result<u32, String> {
         .parts
         .iter()
         .map(|(name, _)| value(name))
-        .is_sorted_by(|one, other| one >= other);
+        .is_sorted_by(|left, other| left >= other);
     if shares.total != 100 {
         return Err("the weights do not add up to 100".to_owned());
     }
@@ -184,9 +184,9 @@ fn constraint(name: &str, test: &Test<'_>, sign: Sign) -> Result<Value, String> 
         )),
     };
     let (operator, values, value) = match test {
-        Test::In(wanted) => {
+        Test::In(operand) => {
             let mut values = Vec::new();
-            for value in wanted {
+            for value in operand {
                 match value {
                     // The spellings used by the Node.js and Python libraries.
                     Value::Bool(true) => values.extend(["true".to_owned(), "True".to_owned()]),

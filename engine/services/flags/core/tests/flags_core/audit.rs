@@ -30,8 +30,12 @@ fn assert_values(file: &Value, expected: &[(Value, bool)]) {
     let (set, faults) = read(file);
     assert_eq!(faults, []);
     for (id, value) in expected {
-        let answer = set.evaluate("f", &json!({"id": id}), 0);
-        assert_eq!(answer.value, Some(&json!(value)), "{id}: {answer:?}");
+        let evaluation = set.evaluate("f", &json!({"id": id}), 0);
+        assert_eq!(
+            evaluation.value,
+            Some(&json!(value)),
+            "{id}: {evaluation:?}"
+        );
     }
 }
 
@@ -145,7 +149,7 @@ fn case_insensitive_patterns_fold_all_letters() {
 }
 
 #[test]
-fn unleash_draws_anew_unless_the_user_is_known() {
+fn unleash_picks_a_new_bucket_unless_the_user_is_known() {
     for (stickiness, context, expected) in [
         ("random", json!({"userId": "a"}), 250..=350),
         ("default", json!({}), 250..=350),
@@ -155,10 +159,10 @@ fn unleash_draws_anew_unless_the_user_is_known() {
         let (set, _) = read(&unleash(
             json!({"name": "flexibleRollout", "parameters": parameters}),
         ));
-        let draws = AtomicU64::new(0);
-        let answers = (0..1000).map(|_| set.evaluate_with_draws("f", &context, 0, &draws));
-        let on = answers
-            .filter(|answer| answer.variant == Some("on"))
+        let rng = AtomicU64::new(0);
+        let evaluations = (0..1000).map(|_| set.evaluate_with_rng("f", &context, 0, &rng));
+        let on = evaluations
+            .filter(|evaluation| evaluation.variant == Some("on"))
             .count();
         assert!(
             expected.contains(&(on % 1000)),

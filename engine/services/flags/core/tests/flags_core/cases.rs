@@ -28,7 +28,7 @@ fn kind(name: &Value) -> Kind {
 }
 
 #[test]
-fn every_case_has_the_answer_of_the_official_evaluators() {
+fn every_case_matches_the_official_evaluators() {
     let Some(all) = read("flagd/evaluator-cases.json") else {
         return;
     };
@@ -43,32 +43,32 @@ fn every_case_has_the_answer_of_the_official_evaluators() {
     let cases = all["cases"].as_array().expect("cases");
     for case in cases {
         let flag = case["flag"].as_str().expect("a flag");
-        let answer = set
+        let evaluation = set
             .evaluate(flag, &case["context"], NOW)
             .of(kind(&case["type"]));
         let expected = &case["expected"];
-        let mut told = json!({
-            "value": answer.value.unwrap_or(&case["default"]),
-            "reason": answer.reason.as_str(),
+        let mut actual = json!({
+            "value": evaluation.value.unwrap_or(&case["default"]),
+            "reason": evaluation.reason.as_str(),
         });
-        if let Some(variant) = answer.variant {
-            told["variant"] = variant.into();
+        if let Some(variant) = evaluation.variant {
+            actual["variant"] = variant.into();
         }
-        if let Some((code, _)) = &answer.error {
-            told["errorCode"] = code.as_str().into();
+        if let Some((code, _)) = &evaluation.error {
+            actual["errorCode"] = code.as_str().into();
         }
-        assert_eq!(told, *expected, "{}", case["id"]);
+        assert_eq!(actual, *expected, "{}", case["id"]);
     }
     assert_eq!(cases.len(), 93);
 }
 
 #[test]
 fn files_have_the_results_that_are_known() {
-    let Some(folder) = data("flagd/files") else {
+    let Some(directory) = data("flagd/files") else {
         return;
     };
     let read = |name: &str| {
-        let text = fs::read_to_string(folder.join(name)).expect("a readable file");
+        let text = fs::read_to_string(directory.join(name)).expect("a readable file");
         FlagSet::read(&text)
     };
     let context = json!({});
@@ -119,20 +119,20 @@ fn files_have_the_results_that_are_known() {
     ] {
         let (set, faults) = read(name).unwrap_or_else(|fault| panic!("{name}: {fault}"));
         assert_eq!(faults.is_empty(), is_right, "{name}: {faults:?}");
-        let answer = set.evaluate("basic-flag", &context, NOW);
+        let evaluation = set.evaluate("basic-flag", &context, NOW);
         assert_eq!(
-            (answer.reason, answer.value),
+            (evaluation.reason, evaluation.value),
             (reason, value.map(Value::Bool).as_ref()),
             "{name}"
         );
-        assert_eq!(answer.error.map(|(code, _)| code), error, "{name}");
+        assert_eq!(evaluation.error.map(|(code, _)| code), error, "{name}");
     }
     for name in ["invalid-semver-op.json", "invalid-fractional-args.json"] {
         let (set, faults) = read(name).unwrap_or_else(|fault| panic!("{name}: {fault}"));
         assert_eq!(faults.len(), 1, "{name}: {faults:?}");
-        let answer = set.evaluate("basic-flag", &context, NOW);
+        let evaluation = set.evaluate("basic-flag", &context, NOW);
         assert_eq!(
-            (answer.variant, answer.reason),
+            (evaluation.variant, evaluation.reason),
             (Some("default"), Reason::Default),
             "{name}"
         );
@@ -144,13 +144,13 @@ fn files_have_the_results_that_are_known() {
 
 #[test]
 fn a_file_is_right_when_the_official_schema_says_so() {
-    let Some(folder) = data("flagd/schema/test") else {
+    let Some(directory) = data("flagd/schema/test") else {
         return;
     };
     let mut seen = 0;
     for kind in ["flagd", "flags", "targeting"] {
         for (verdict, is_right) in [("positive", true), ("negative", false)] {
-            let Ok(files) = fs::read_dir(folder.join(kind).join(verdict)) else {
+            let Ok(files) = fs::read_dir(directory.join(kind).join(verdict)) else {
                 continue;
             };
             for file in files {
@@ -166,8 +166,8 @@ fn a_file_is_right_when_the_official_schema_says_so() {
                     Ok((_, faults)) => faults,
                     Err(fault) => vec![fault],
                 };
-                let is_refused = faults.iter().any(|fault| !fault.is_doubt);
-                assert_eq!(!is_refused, is_right, "{}: {faults:?}", path.display());
+                let is_rejected = faults.iter().any(|fault| !fault.is_doubt);
+                assert_eq!(!is_rejected, is_right, "{}: {faults:?}", path.display());
                 seen += 1;
             }
         }

@@ -22,12 +22,12 @@ fn text(value: &Value) -> &str {
 }
 
 #[test]
-fn unleashs_cases_have_the_answers_of_its_libraries() {
-    let Some(folder) = public("flags/unleash") else {
+fn unleashs_cases_match_its_libraries() {
+    let Some(directory) = public("flags/unleash") else {
         return;
     };
     let mut seen = (0, 0);
-    for file in fs::read_dir(folder).expect("a folder") {
+    for file in fs::read_dir(directory).expect("a folder") {
         let path = file.expect("a file").path();
         if path.extension().is_none_or(|end| end != "json") {
             continue;
@@ -42,25 +42,25 @@ fn unleashs_cases_have_the_answers_of_its_libraries() {
         );
         assert_eq!(set.audit(&cases["state"].to_string()), []);
         for case in list(&cases, "tests") {
-            let answer = set.evaluate(text(&case["toggleName"]), &case["context"], NOW);
-            let is_enabled = answer.value.is_some_and(|value| *value != false);
-            assert_eq!(case["expectedResult"], is_enabled, "{case}: {answer:?}");
+            let evaluation = set.evaluate(text(&case["toggleName"]), &case["context"], NOW);
+            let is_enabled = evaluation.value.is_some_and(|value| *value != false);
+            assert_eq!(case["expectedResult"], is_enabled, "{case}: {evaluation:?}");
             seen.0 += 1;
         }
         for case in list(&cases, "variantTests") {
-            let answer = set.evaluate(text(&case["toggleName"]), &case["context"], NOW);
+            let evaluation = set.evaluate(text(&case["toggleName"]), &case["context"], NOW);
             let expected = &case["expectedResult"];
             if expected["enabled"] == false {
                 assert!(
-                    matches!(answer.variant, None | Some("on" | "off")),
-                    "{case}: {answer:?}"
+                    matches!(evaluation.variant, None | Some("on" | "off")),
+                    "{case}: {evaluation:?}"
                 );
             } else {
-                let value = answer.value.expect("a value");
+                let value = evaluation.value.expect("a value");
                 let value = value
                     .as_str()
                     .map_or_else(|| value.to_string(), str::to_owned);
-                assert_eq!(answer.variant, expected["name"].as_str(), "{case}");
+                assert_eq!(evaluation.variant, expected["name"].as_str(), "{case}");
                 assert_eq!(expected["payload"]["value"], value, "{case}");
             }
             seen.1 += 1;
@@ -79,7 +79,7 @@ fn value(file: &Value, feature: &str, attributes: &Value) -> Value {
 }
 
 #[test]
-fn growthbooks_cases_have_the_answers_of_its_libraries() {
+fn growthbooks_cases_match_its_libraries() {
     let Some(path) = public("flags/growthbook/cases.json") else {
         return;
     };
@@ -145,19 +145,19 @@ fn growthbooks_cases_have_the_answers_of_its_libraries() {
 }
 
 #[test]
-fn unleashs_libraries_are_sent_texts_where_people_write_numbers() {
+fn unleashs_libraries_are_sent_strings_where_users_write_numbers() {
     let strategy = json!({"name": "flexibleRollout", "parameters": {"rollout": 50.0, "x": "007", "groupId": null, "stickiness": ""},
         "constraints": [{"contextName": "age", "operator": "IN", "values": [18, "07"]}]});
     let file = json!({"features": [{"name": "a", "strategies": [strategy]}, {"name": "b", "enabled": true}]});
     let (set, faults) = FlagSet::read(&file.to_string()).expect("a set");
     assert_eq!(faults, []);
-    let given = set.give(&file.to_string(), Library::Unleash).file;
-    let [one, other] = [&given["features"][0], &given["features"][1]];
+    let exported = set.give(&file.to_string(), Library::Unleash).file;
+    let [first, other] = [&exported["features"][0], &exported["features"][1]];
     assert_eq!(
-        (&one["enabled"], &other["strategies"]),
+        (&first["enabled"], &other["strategies"]),
         (&json!(false), &json!([]))
     );
-    let strategy = &one["strategies"][0];
+    let strategy = &first["strategies"][0];
     assert_eq!(
         strategy["parameters"],
         json!({"rollout": "50", "x": "007", "groupId": "a"})

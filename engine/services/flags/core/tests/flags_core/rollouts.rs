@@ -37,15 +37,15 @@ fn a_64_bit_id_equals_itself_and_its_digits_but_not_its_neighbour() {
         json!({"==": [id, ID]}),
         json!({"===": [id, ID.to_string()]}),
     ] {
-        for (given, expected) in [
+        for (input, expected) in [
             (json!(ID), true),
             (json!(ID.to_string()), true),
             (json!(ID + 1), false),
         ] {
             assert_eq!(
-                holds(&condition, &json!({"id": given})),
+                holds(&condition, &json!({"id": input})),
                 expected,
-                "{condition} {given}"
+                "{condition} {input}"
             );
         }
         // gRPC clients can send only the nearest double.
@@ -172,9 +172,9 @@ fn an_overlay_remembers_its_rule_until_the_flag_changes() {
     assert_eq!((state.named("e"), state.operands("e").len()), (vec![1], 2));
 
     assert!(state.needs_file());
-    let mut whole: Value = serde_json::from_str(&file(&own)).unwrap();
-    whole["$evaluators"] = json!({"adult": {">=": [{"var": "age"}, 18]}});
-    state.file = Some(whole.to_string());
+    let mut document: Value = serde_json::from_str(&file(&own)).unwrap();
+    document["$evaluators"] = json!({"adult": {">=": [{"var": "age"}, 18]}});
+    state.file = Some(document.to_string());
     assert_eq!(
         [30, 12].map(|age| state.admits("e", &json!({"age": age}), 0)),
         [true, false]
@@ -211,15 +211,16 @@ fn libraries_receive_a_shipped_variant_with_its_exclusions() {
     let condition = state(&own).select(&[2], &[]).unwrap().condition;
     let definition = file(&json!({"if": [Shipped::condition("e", [condition]), "on", own]}));
     for library in [Library::Unleash, Library::GrowthBook, Library::Flagd] {
-        let given = FlagSet::read(&definition)
+        let exported = FlagSet::read(&definition)
             .unwrap()
             .0
             .give(&definition, library)
             .file
             .to_string();
         assert!(
-            is_on(&given, &json!({"country": "NL"})) && !is_on(&given, &json!({"country": "XX"})),
-            "{given}"
+            is_on(&exported, &json!({"country": "NL"}))
+                && !is_on(&exported, &json!({"country": "XX"})),
+            "{exported}"
         );
     }
 }

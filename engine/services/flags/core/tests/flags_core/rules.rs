@@ -30,8 +30,9 @@ fn read(rules: &Value) -> (FlagSet, Vec<Fault>) {
 /// The variant, or `None` if no rule has chosen any.
 fn chosen(rules: &Value, context: &Value) -> Option<String> {
     let set = set(rules);
-    let answer = set.evaluate("a", context, NOW);
-    (answer.reason == Reason::TargetingMatch).then(|| answer.variant.expect("a variant").to_owned())
+    let evaluation = set.evaluate("a", context, NOW);
+    (evaluation.reason == Reason::TargetingMatch)
+        .then(|| evaluation.variant.expect("a variant").to_owned())
 }
 
 #[test]
@@ -140,7 +141,7 @@ fn a_rule_may_name_a_variant_without_if() {
 }
 
 #[test]
-fn faults_say_where_and_why() {
+fn errors_give_location_and_reason() {
     for (rules, field, reason) in [
         (json!({"iff": [1, 2]}), "targeting.iff", "unknown operator"),
         (
@@ -184,7 +185,7 @@ fn faults_say_where_and_why() {
         assert_eq!(fault.field, format!("flags.a.{field}"), "{rules}");
         assert!(fault.reason.contains(reason), "{rules}: {fault}");
     }
-    for (text, line, said) in [
+    for (text, line, message) in [
         (
             "{\n \"flags\": {\n  \"a\": {\"variants\": {\"x\": 1,\n \"x\": 2}}}}",
             3,
@@ -206,13 +207,13 @@ fn faults_say_where_and_why() {
     ] {
         let fault = FlagSet::read(text).expect_err(text);
         assert_eq!(fault.line, line, "{fault}");
-        assert!(fault.to_string().contains(said), "{fault}");
+        assert!(fault.to_string().contains(message), "{fault}");
     }
 }
 
 #[test]
-fn what_is_probably_not_meant_is_told() {
-    for (rules, told) in [
+fn what_is_probably_not_meant_is_reported() {
+    for (rules, message) in [
         (json!({"fractional": [["on", 10]]}), "all users get it"),
         (json!({"if": [true, "of", "on"]}), "can select `of`"),
     ] {
@@ -220,7 +221,7 @@ fn what_is_probably_not_meant_is_told() {
         let [doubt] = faults.as_slice() else {
             panic!("{rules}: {faults:?}");
         };
-        assert!(doubt.is_doubt && doubt.reason.contains(told), "{doubt}");
+        assert!(doubt.is_doubt && doubt.reason.contains(message), "{doubt}");
     }
     let text = r#"{"flags": {"a": {"variants": {"on": 1}, "enabled": false, "targeting": {"if": [true, true]}}}}"#;
     let (_, faults) = FlagSet::read(text).expect("a set");
@@ -277,8 +278,8 @@ fn an_evaluation_is_bounded() {
     let items: Vec<u32> = (0..60).collect();
     let both = json!({"cat": [{"var": "accumulator"}, {"var": "accumulator"}]});
     let set = set(&json!({"reduce": [items, both, "x"]}));
-    let answer = set.evaluate("a", &json!({}), NOW);
-    let (_, message) = answer.error.expect("it is too much");
+    let evaluation = set.evaluate("a", &json!({}), NOW);
+    let (_, message) = evaluation.error.expect("it is too much");
     assert!(message.contains("steps"), "{message}");
 }
 
@@ -307,14 +308,14 @@ fn an_explanation_names_attributes_conditions_and_bucket() {
         &json!({"if": [{"==": [{"var": "plan"}, "pro"]}, {"fractional": [["on", 1], ["off", 99]]}, "off"]}),
     );
     let context = json!({"plan": "pro", "targetingKey": "u1"});
-    let (answer, steps) = set.explain("a", &context, NOW);
-    assert_eq!(answer, set.evaluate("a", &context, NOW));
-    let told: Vec<String> = steps.iter().map(Step::to_string).collect();
-    assert_eq!(told[0], r#"plan is "pro""#);
-    assert_eq!(told[1], r#"{"==":[{"var":"plan"},"pro"]} is true"#);
+    let (evaluation, steps) = set.explain("a", &context, NOW);
+    assert_eq!(evaluation, set.evaluate("a", &context, NOW));
+    let lines: Vec<String> = steps.iter().map(Step::to_string).collect();
+    assert_eq!(lines[0], r#"plan is "pro""#);
+    assert_eq!(lines[1], r#"{"==":[{"var":"plan"},"pro"]} is true"#);
     assert!(
-        told[2].starts_with("`au1` is in bucket ") && told[2].contains(" of 100"),
-        "{told:?}"
+        lines[2].starts_with("`au1` is in bucket ") && lines[2].contains(" of 100"),
+        "{lines:?}"
     );
 }
 
@@ -406,9 +407,9 @@ proptest! {
     #[test]
     fn no_rule_and_no_context_makes_it_fail(rules in any_value(), context in any_value()) {
         let (set, _) = read(&rules);
-        let answer = set.evaluate("a", &context, NOW);
-        prop_assert_eq!(&answer, &set.evaluate("a", &context, NOW));
-        prop_assert_eq!(&answer, &set.explain("a", &context, NOW).0);
+        let evaluation = set.evaluate("a", &context, NOW);
+        prop_assert_eq!(&evaluation, &set.evaluate("a", &context, NOW));
+        prop_assert_eq!(&evaluation, &set.explain("a", &context, NOW).0);
     }
 
     #[test]
@@ -422,8 +423,8 @@ proptest! {
 fn the_deepest_rules_of_the_longest_row_of_flags_are_evaluated() {
     let row = |depth: u32| {
         let flag = |number: u32| {
-            let asked = json!({"==": [{"variant_of": format!("f{}", number + 1)}, "on"]});
-            let deep = (0..depth).fold(asked, |rule, _| json!({"and": [rule]}));
+            let condition = json!({"==": [{"variant_of": format!("f{}", number + 1)}, "on"]});
+            let deep = (0..depth).fold(condition, |rule, _| json!({"and": [rule]}));
             let rules = if number == 20 {
                 json!({})
             } else {

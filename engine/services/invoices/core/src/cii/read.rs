@@ -35,11 +35,11 @@ pub(crate) fn read(root: Element) -> Result<Document, ReadError> {
         period: period(settlement)?,
         notes: header.texts("IncludedNote/Content").collect(),
         payment: payment(settlement),
-        lines: trade.each("IncludedSupplyChainTradeLineItem", |one| {
-            line(one, currency)
+        lines: trade.read_all("IncludedSupplyChainTradeLineItem", |element| {
+            line(element, currency)
         })?,
-        adjustments: settlement.each(ADJUSTMENT, |one| adjustment(one, currency))?,
-        taxes: settlement.each("ApplicableTradeTax", |one| tax_total(one, currency))?,
+        adjustments: settlement.read_all(ADJUSTMENT, |element| adjustment(element, currency))?,
+        taxes: settlement.read_all("ApplicableTradeTax", |element| tax_total(element, currency))?,
         totals: totals(sums, currency)?,
         foreign: foreign(header, agreement, settlement),
     })
@@ -187,7 +187,7 @@ fn line(line: Element, currency: Currency) -> Result<Line, ReadError> {
         unit: syntax::read_unit(billed),
         price,
         period: period(settlement)?,
-        adjustments: settlement.each(ADJUSTMENT, |one| adjustment(one, currency))?,
+        adjustments: settlement.read_all(ADJUSTMENT, |element| adjustment(element, currency))?,
         tax: tax(settlement.need("ApplicableTradeTax")?)?,
         amount: settlement.need(amount)?.amount(currency)?,
         gross: None,

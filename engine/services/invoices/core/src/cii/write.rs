@@ -63,9 +63,9 @@ pub fn write_with(document: &Document, supplement: &Supplement, profile: Profile
             }
         });
         xml.group("rsm:SupplyChainTradeTransaction", |xml| {
-            for (number, one) in (1..).zip(&document.lines) {
+            for (number, item) in (1..).zip(&document.lines) {
                 xml.group("ram:IncludedSupplyChainTradeLineItem", |xml| {
-                    line(xml, document, number, one, output);
+                    line(xml, document, number, item, output);
                 });
             }
             xml.group("ram:ApplicableHeaderTradeAgreement", |xml| {
@@ -124,8 +124,8 @@ fn line(xml: &mut Writer, document: &Document, number: usize, line: &Line, outpu
     xml.group("ram:SpecifiedLineTradeSettlement", |xml| {
         category(xml, "ram:ApplicableTradeTax", &line.tax);
         period(xml, line.period);
-        for one in &line.adjustments {
-            adjustment(xml, document, one, output);
+        for entry in &line.adjustments {
+            adjustment(xml, document, entry, output);
         }
         let path = "ram:SpecifiedTradeSettlementLineMonetarySummation/ram:LineTotalAmount";
         amount(xml, path, document.currency, line.amount);
@@ -219,8 +219,8 @@ fn address(xml: &mut Writer, path: &str, address: &Address) {
 }
 
 fn delivery(xml: &mut Writer, document: &Document) {
-    if let Some(place) = &document.delivery_address {
-        address(xml, "ram:ShipToTradeParty/ram:PostalTradeAddress", place);
+    if let Some(location) = &document.delivery_address {
+        address(xml, "ram:ShipToTradeParty/ram:PostalTradeAddress", location);
     }
     let path = "ram:ActualDeliverySupplyChainEvent/ram:OccurrenceDateTime/udt:DateTimeString";
     date(xml, path, document.delivery_date);
@@ -253,12 +253,12 @@ fn settlement(xml: &mut Writer, document: &Document, output: Output) {
             );
         });
     }
-    for one in &document.taxes {
-        tax_total(xml, document.currency, one, output);
+    for item in &document.taxes {
+        tax_total(xml, document.currency, item, output);
     }
     period(xml, document.period);
-    for one in &document.adjustments {
-        adjustment(xml, document, one, output);
+    for item in &document.adjustments {
+        adjustment(xml, document, item, output);
     }
     xml.group("ram:SpecifiedTradePaymentTerms", |xml| {
         xml.optional("ram:Description", payment.terms.as_ref());

@@ -116,8 +116,8 @@ impl Column {
         let (header, currencies) = Currencies::split_off(header);
         let (name, brackets) = split_brackets(&header);
         let (all, bare) = (Qualified::parse(&header), Qualified::parse(name));
-        let alone = (bare.key.is_empty() && all.prices.is_some()).then_some("amount");
-        let keys = [Some(all.key.as_str()), Some(bare.key.as_str()), alone];
+        let implied = (bare.key.is_empty() && all.prices.is_some()).then_some("amount");
+        let keys = [Some(all.key.as_str()), Some(bare.key.as_str()), implied];
         let known = keys.into_iter().find_map(|key| ROLES.ranked(key?));
         let several = price_per_several(&header);
         let per_unit = several.as_ref().map(|_| (Role::Price, 0));
@@ -292,7 +292,7 @@ impl Columns {
         let numbers = [&columns.quantity, &columns.price, &columns.total];
         let is_header = [names, numbers]
             .iter()
-            .all(|group| group.iter().any(|one| one.is_some()));
+            .all(|group| group.iter().any(|column| column.is_some()));
         if is_header { columns.all().count() } else { 0 }
     }
 
@@ -312,7 +312,7 @@ impl Columns {
         let columns = Columns::of_header(&table.header.cells);
         columns
             .all()
-            .try_for_each(|column| table.refuse_twin(column.index))?;
+            .try_for_each(|column| table.reject_duplicate(column.index))?;
         if let (Some(base), None, None) = (&columns.price_base, &columns.price, &columns.total) {
             let cause = "is the price base quantity, not a price: add a column `Price`";
             return Err(table.error(&table.header, base.index, cause));
@@ -325,15 +325,20 @@ impl Columns {
         let mut known: Vec<Column> = known
             .filter_map(|(index, cell)| Column::parse(index, cell))
             .collect();
-        known.sort_by_key(|one| {
+        known.sort_by_key(|column| {
             (
-                one.prices == Some(Prices::Gross),
-                !one.is_percent,
-                one.is_loose,
-                one.rank,
+                column.prices == Some(Prices::Gross),
+                !column.is_percent,
+                column.is_loose,
+                column.rank,
             )
         });
-        let all = |role| known.iter().filter(move |one| one.role == role).cloned();
+        let all = |role| {
+            known
+                .iter()
+                .filter(move |column| column.role == role)
+                .cloned()
+        };
         let best = |role| all(role).next();
         let price = best(Role::Price);
         // A net total cannot be compared with a gross price unless the VAT is known.

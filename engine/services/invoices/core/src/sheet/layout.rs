@@ -53,12 +53,12 @@ impl<'a> Layout<'a> {
         }
         closings.sort_by_key(|(record, _)| record.number);
         let mut layout = Layout { lines, closings };
-        layout.refuse_changes(table, columns)?;
+        layout.reject_changes(table, columns)?;
         Ok(layout)
     }
 
     /// Rejects non-item rows that change the amount due, and drops such rows if their amount is 0.
-    fn refuse_changes(&mut self, table: &Table, columns: &Columns) -> Result<(), SheetError> {
+    fn reject_changes(&mut self, table: &Table, columns: &Columns) -> Result<(), SheetError> {
         let first = self.lines.first().map_or(0, |line| line.number);
         let closings = self.closings.iter().map(|(record, _)| record.number);
         let below: Vec<usize> = closings.filter(|number| *number > first).collect();
@@ -183,7 +183,7 @@ fn closing(record: &Record, columns: &Columns, above: &[&Record]) -> Option<Sum>
                 let mut start = words
                     .iter()
                     .map(kind)
-                    .skip_while(|it| *it == Some(Word::Filler));
+                    .skip_while(|word| *word == Some(Word::Filler));
                 let may_be_item =
                     has_number(&columns.quantity) || cell(record, &columns.product).is_some();
                 start.next() == Some(Some(Word::Total)) && !may_be_item && !above.is_empty()
@@ -212,7 +212,7 @@ fn closing(record: &Record, columns: &Columns, above: &[&Record]) -> Option<Sum>
 }
 
 /// Returns true for a row such as `incl. 19 % VAT`.
-pub(super) fn says_included(record: &Record) -> bool {
+pub(super) fn marks_tax_included(record: &Record) -> bool {
     let mut words = record.filled().flat_map(words);
     words.any(|word| CLOSING.get(&word) == Some(Word::With))
 }

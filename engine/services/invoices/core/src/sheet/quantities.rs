@@ -83,7 +83,7 @@ impl Reader<'_> {
     }
 
     /// Rejects a sheet that has no quantity column if an unrecognised column may contain quantities.
-    pub(super) fn refuse_unknown_quantities(&self, lines: &[&Record]) -> Result<(), SheetError> {
+    pub(super) fn reject_unknown_quantities(&self, lines: &[&Record]) -> Result<(), SheetError> {
         if self.columns.quantity.is_some() {
             return Ok(());
         }
@@ -141,8 +141,8 @@ impl Reader<'_> {
             _ => return Ok(()),
         };
         let exact = count.and_then(|count| {
-            let one = price.share(1, count, MAX_PRICE_DECIMALS)?;
-            (one.0.checked_mul(count.into())? == price.0).then(|| one.trimmed())
+            let unit_price = price.share(1, count, MAX_PRICE_DECIMALS)?;
+            (unit_price.0.checked_mul(count.into())? == price.0).then(|| unit_price.trimmed())
         });
         let cause = "does not give an exact unit price: enter the price in a column `Unit price`, and remove this column";
         row.price = Some(exact.ok_or_else(|| self.table.error(record, index, cause))?);

@@ -53,7 +53,7 @@ impl Reader<'_> {
     }
 
     /// Rejects unlabelled numbers under a header such as `Tax` if they may be amounts.
-    pub(super) fn refuse_tax_amounts(
+    pub(super) fn reject_tax_amounts(
         &self,
         lines: &[&Record],
         rows: &[Row],
@@ -63,7 +63,7 @@ impl Reader<'_> {
         let Some(column) = columns
             .tax
             .as_ref()
-            .filter(|it| !it.is_percent && !is_settled)
+            .filter(|column| !column.is_percent && !is_settled)
         else {
             return Ok(());
         };

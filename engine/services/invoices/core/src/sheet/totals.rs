@@ -3,7 +3,7 @@
 use super::{
     MAX_RATE, Reader, Row,
     columns::cell,
-    layout::{Sum, says_included},
+    layout::{Sum, marks_tax_included},
     line_total, rate,
 };
 use crate::{
@@ -42,10 +42,10 @@ impl Sums {
             return None;
         }
         let rates = rate(row).map_or([Decimal::ZERO, MAX_RATE.into()], |rate| [rate; 2]);
-        let [one, other] = rates.map(|rate| tax_of(amount, rate, prices).unwrap_or_default());
+        let [left, other] = rates.map(|rate| tax_of(amount, rate, prices).unwrap_or_default());
         Some(Sums {
             amount,
-            tax: [one.min(other), one.max(other)],
+            tax: [left.min(other), left.max(other)],
             lines: 1,
             lines_without_rate: row.tax.is_none().into(),
         })
@@ -83,11 +83,11 @@ impl Sums {
 
 /// Returns the VAT on a net amount, or in a gross one.
 pub(super) fn tax_of(amount: Decimal, rate: Decimal, prices: Prices) -> Option<Decimal> {
-    let whole = match prices {
+    let divisor = match prices {
         Prices::Net => Decimal::ONE_HUNDRED,
         Prices::Gross => Decimal::ONE_HUNDRED + rate,
     };
-    amount.checked_mul(rate)?.checked_div(whole)
+    amount.checked_mul(rate)?.checked_div(divisor)
 }
 
 /// Reads the number before a `%`.
@@ -112,8 +112,9 @@ impl Reader<'_> {
             .map(|(record, sum)| self.stated(record, *sum));
         let stated = stated.collect::<Result<Vec<_>, _>>()?;
         carry_rate(&stated, rows)?;
-        let is_remark =
-            |one: &Stated| one.sum == Sum::Tax && one.amount.is_none() && says_included(one.record);
+        let is_remark = |total: &Stated| {
+            total.sum == Sum::Tax && total.amount.is_none() && marks_tax_included(total.record)
+        };
         let prices = prices.or(stated.iter().any(is_remark).then_some(Prices::Gross));
         match (
             self.compare(&stated, rows, prices.unwrap_or(Prices::Net)),
@@ -137,7 +138,7 @@ impl Reader<'_> {
         let holds_amount = |text: &str| {
             !text.contains('%')
                 && Figure::parse(text)
-                    .and_then(|it| it.value(Some(Mark::Point)))
+                    .and_then(|figure| figure.value(Some(Mark::Point)))
                     .is_some()
         };
         let column = [&columns.total, of_tax, &columns.price]
@@ -177,28 +178,28 @@ impl Reader<'_> {
         }
         let (all, decimals) = (running[rows.len()], self.decimals());
         let (mut start, mut end) = (0, 0);
-        for one in stated {
-            let above = rows.partition_point(|row| row.row < one.record.number);
+        for total in stated {
+            let above = rows.partition_point(|row| row.row < total.record.number);
             if above > end {
                 (start, end) = (end, above);
             }
-            let Some((column, amount)) = one.amount else {
+            let Some((column, amount)) = total.amount else {
                 continue;
             };
-            let of_rate = one
+            let of_rate = total
                 .rate
-                .and_then(|_| by_rate.get(&one.rate).or(by_rate.get(&None)));
+                .and_then(|_| by_rate.get(&total.rate).or(by_rate.get(&None)));
             let mut candidates = vec![running[end].plus(running[start], -1), running[end], all];
             // A template may list a rate that no line has.
-            candidates.extend(one.rate.map(|_| of_rate.copied().unwrap_or_default()));
+            candidates.extend(total.rate.map(|_| of_rate.copied().unwrap_or_default()));
             if candidates
                 .iter()
-                .any(|sums| sums.give(one.sum, amount, prices, decimals))
+                .any(|sums| sums.give(total.sum, amount, prices, decimals))
             {
                 continue;
             }
             let lines = rounded(all.amount, decimals);
-            let cause = match (all.lines_without_rate, one.sum) {
+            let cause = match (all.lines_without_rate, total.sum) {
                 (0, Sum::Tax) => {
                     "does not match the VAT of the lines: correct it or their rates".to_owned()
                 }
@@ -212,7 +213,7 @@ impl Reader<'_> {
                     "does not match the lines, which add up to {lines}: correct them, add a column `VAT %`, or remove this row"
                 ),
             };
-            return Err(self.table.error(one.record, column, cause));
+            return Err(self.table.error(total.record, column, cause));
         }
         Ok(())
     }
@@ -221,12 +222,13 @@ impl Reader<'_> {
 /// Applies the summary rows' rate to lines that have none. Fails if it is ambiguous which lines the rate applies to.
 fn carry_rate(stated: &[Stated], rows: &mut [Row]) -> Result<(), SheetError> {
     // A template may list rates that it does not use.
-    let is_unused = |one: &Stated| {
-        one.amount.is_some_and(|(_, amount)| amount.is_zero()) && one.rate != Some(Decimal::ZERO)
+    let is_unused = |total: &Stated| {
+        total.amount.is_some_and(|(_, amount)| amount.is_zero())
+            && total.rate != Some(Decimal::ZERO)
     };
-    let used = stated.iter().filter(|one| !is_unused(one));
+    let used = stated.iter().filter(|total| !is_unused(total));
     let rates: Vec<_> = used
-        .filter_map(|one| Some((one.record.number, one.rate?)))
+        .filter_map(|total| Some((total.record.number, total.rate?)))
         .collect();
     let Some(&(row, first)) = rates.first() else {
         return Ok(());

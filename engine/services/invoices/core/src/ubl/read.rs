@@ -27,7 +27,8 @@ pub(crate) fn read(root: Element) -> Result<Document, ReadError> {
             .and_then(|amount| amount.attribute("currencyID"));
         own.is_none_or(|code| code == currency.code())
     });
-    let taxes = tax_total.map(|total| total.each("TaxSubtotal", |one| subtotal(one, currency)));
+    let taxes =
+        tax_total.map(|total| total.read_all("TaxSubtotal", |element| subtotal(element, currency)));
     Ok(Document {
         kind,
         number: syntax::read_number(root.need("ID")?),
@@ -45,8 +46,8 @@ pub(crate) fn read(root: Element) -> Result<Document, ReadError> {
         period: period(root)?,
         notes: root.texts("Note").map(without_subject).collect(),
         payment: payment(root),
-        lines: root.each(line_name, |one| line(one, quantity_name, currency))?,
-        adjustments: root.each("AllowanceCharge", |one| adjustment(one, currency))?,
+        lines: root.read_all(line_name, |element| line(element, quantity_name, currency))?,
+        adjustments: root.read_all("AllowanceCharge", |element| adjustment(element, currency))?,
         taxes: taxes.transpose()?.unwrap_or_default(),
         totals: totals(root.need("LegalMonetaryTotal")?, tax_total, currency)?,
         foreign: foreign(root),
@@ -101,7 +102,8 @@ fn party(party: Element) -> Party {
         let id = scheme.text("TaxScheme/ID");
         id.is_some_and(|id| id.eq_ignore_ascii_case("VAT"))
     });
-    let company_id = |schemes: Vec<Element>| schemes.iter().find_map(|one| one.text("CompanyID"));
+    let company_id =
+        |schemes: Vec<Element>| schemes.iter().find_map(|scheme| scheme.text("CompanyID"));
     let is_mail = |endpoint: &Element| endpoint.attribute("schemeID") == Some("EM");
     let endpoint = party.find("EndpointID").filter(is_mail);
     // The SEPA scheme marks the creditor id for direct debits (BT-90).
@@ -194,7 +196,7 @@ fn line(line: Element, quantity_name: &str, currency: Currency) -> Result<Line, 
         unit: syntax::read_unit(billed),
         price,
         period: period(line)?,
-        adjustments: line.each("AllowanceCharge", |one| adjustment(one, currency))?,
+        adjustments: line.read_all("AllowanceCharge", |element| adjustment(element, currency))?,
         tax: tax(item.need("ClassifiedTaxCategory")?)?,
         amount: line.need("LineExtensionAmount")?.amount(currency)?,
         gross: None,

@@ -66,18 +66,18 @@ pub fn write_with(document: &Document, supplement: &Supplement, profile: Profile
         party(xml, "cac:AccountingCustomerParty/cac:Party", &buyer, to);
         xml.group("cac:Delivery", |xml| {
             xml.optional("cbc:ActualDeliveryDate", document.delivery_date);
-            if let Some(place) = &document.delivery_address {
-                address(xml, "cac:DeliveryLocation/cac:Address", place);
+            if let Some(location) = &document.delivery_address {
+                address(xml, "cac:DeliveryLocation/cac:Address", location);
             }
         });
         payment(xml, document, output);
-        for one in &document.adjustments {
-            adjustment(xml, document, one, output);
+        for item in &document.adjustments {
+            adjustment(xml, document, item, output);
         }
         taxes(xml, document, output);
         totals(xml, document);
-        for (number, one) in (1..).zip(&document.lines) {
-            xml.group(names.line, |xml| line(xml, document, number, one, output));
+        for (number, item) in (1..).zip(&document.lines) {
+            xml.group(names.line, |xml| line(xml, document, number, item, output));
         }
     })
 }
@@ -248,13 +248,13 @@ fn taxes(xml: &mut Writer, document: &Document, output: Output) {
     let currency = document.currency;
     xml.group("cac:TaxTotal", |xml| {
         amount(xml, "cbc:TaxAmount", currency, document.totals.tax);
-        for one in &document.taxes {
+        for total in &document.taxes {
             xml.group("cac:TaxSubtotal", |xml| {
-                amount(xml, "cbc:TaxableAmount", currency, one.taxable);
-                amount(xml, "cbc:TaxAmount", currency, one.amount);
-                let exemption = syntax::exemption(&one.tax);
-                let rate = output.breakdown_rate(&one.tax);
-                category(xml, "cac:TaxCategory", &one.tax, rate, exemption);
+                amount(xml, "cbc:TaxableAmount", currency, total.taxable);
+                amount(xml, "cbc:TaxAmount", currency, total.amount);
+                let exemption = syntax::exemption(&total.tax);
+                let rate = output.breakdown_rate(&total.tax);
+                category(xml, "cac:TaxCategory", &total.tax, rate, exemption);
             });
         }
     });
@@ -294,8 +294,8 @@ fn line(xml: &mut Writer, document: &Document, number: usize, line: &Line, outpu
     xml.text_with(names(document.kind).quantity, &unit, line.quantity);
     amount(xml, "cbc:LineExtensionAmount", currency, line.amount);
     period(xml, line.period);
-    for one in &line.adjustments {
-        adjustment(xml, document, one, output);
+    for entry in &line.adjustments {
+        adjustment(xml, document, entry, output);
     }
     xml.group("cac:Item", |xml| {
         xml.optional("cbc:Description", line.description.as_ref());

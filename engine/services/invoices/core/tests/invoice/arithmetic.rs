@@ -20,7 +20,7 @@ fn text(value: &Value) -> &str {
     value.as_str().expect("a text")
 }
 
-fn whole(value: &Value) -> i64 {
+fn integer(value: &Value) -> i64 {
     value
         .as_i64()
         .unwrap_or_else(|| text(value).parse().expect("a whole number"))
@@ -48,7 +48,7 @@ pub fn known_totals(invoice: &Value) -> Totals {
     }
 }
 
-fn one(amount: i64, tax: Tax) -> Item {
+fn single_item(amount: i64, tax: Tax) -> Item {
     item(Number::ONE, Currency::EUR.major(amount), tax)
 }
 
@@ -57,25 +57,25 @@ fn currencies_have_their_numbers_and_exponents() {
     let Some(path) = public("money/currencies.json") else {
         return;
     };
-    let mut wrong = Vec::new();
+    let mut mismatches = Vec::new();
     for (code, facts) in json(&path).as_object().expect("an object") {
         let expected = facts["exponent"]
             .as_i64()
-            .map(|exponent| (whole(&facts["number"]), exponent));
+            .map(|exponent| (integer(&facts["number"]), exponent));
         let found = code.parse::<Currency>().ok();
         let found = found.map(|currency| (currency.number().into(), currency.exponent().into()));
         if found != expected {
-            wrong.push((code.clone(), found, expected));
+            mismatches.push((code.clone(), found, expected));
         }
     }
-    assert_eq!(wrong, []);
+    assert_eq!(mismatches, []);
 }
 
 #[test]
 fn halves_are_rounded_away_from_zero() {
     for case in known("rounding") {
         let currency =
-            currency(["JPY", "", "EUR", "KWD", "CLF"][whole(&case["exponent"]) as usize]);
+            currency(["JPY", "", "EUR", "KWD", "CLF"][integer(&case["exponent"]) as usize]);
         let rounded = currency.round(number(text(&case["value"])));
         let expected = case["half_away_from_zero"].as_i64();
         assert_eq!(
@@ -91,10 +91,14 @@ fn the_largest_remainders_get_the_rest_of_an_allocation() {
     for case in known("allocation") {
         let weights: Vec<u64> = list(&case["weights"])
             .iter()
-            .map(|weight| whole(weight) as u64)
+            .map(|weight| integer(weight) as u64)
             .collect();
-        let parts: Vec<i64> = list(&case["parts"]).iter().map(whole).collect();
-        assert_eq!(allocate(whole(&case["amount"]), &weights), parts, "{case}");
+        let parts: Vec<i64> = list(&case["parts"]).iter().map(integer).collect();
+        assert_eq!(
+            allocate(integer(&case["amount"]), &weights),
+            parts,
+            "{case}"
+        );
     }
 }
 
@@ -103,14 +107,14 @@ fn vat_is_rounded_once_for_each_rate() {
     for case in known("vat-rounding") {
         let items = list(&case["lines"])
             .iter()
-            .map(|line| one(whole(&line["net"]), standard(text(&line["rate"]))));
+            .map(|line| single_item(integer(&line["net"]), standard(text(&line["rate"]))));
         let computed = compute(basis(items.collect())).expect("small amounts");
-        assert_eq!(computed.totals.tax, whole(&case["vat"]), "{case}");
+        assert_eq!(computed.totals.tax, integer(&case["vat"]), "{case}");
         for total in computed.taxes {
             let expected = &case["vat_by_rate"][total.tax.percent.to_string()];
             assert_eq!(
                 [total.taxable, total.amount],
-                ["taxable", "vat"].map(|name| whole(&expected[name]))
+                ["taxable", "vat"].map(|name| integer(&expected[name]))
             );
         }
     }
@@ -119,7 +123,10 @@ fn vat_is_rounded_once_for_each_rate() {
 #[test]
 fn vat_is_taken_out_of_gross_prices() {
     for case in known("vat-included") {
-        let items = vec![one(whole(&case["gross"]), standard(text(&case["rate"])))];
+        let items = vec![single_item(
+            integer(&case["gross"]),
+            standard(text(&case["rate"])),
+        )];
         let totals = compute(Basis {
             prices: Prices::Gross,
             ..basis(items)
@@ -128,7 +135,7 @@ fn vat_is_taken_out_of_gross_prices() {
         .totals;
         assert_eq!(
             [totals.net, totals.tax, totals.total],
-            ["net", "vat", "gross"].map(|name| whole(&case[name]))
+            ["net", "vat", "gross"].map(|name| integer(&case[name]))
         );
     }
 }
@@ -138,7 +145,7 @@ fn the_official_examples_follow_from_their_lines() {
     let tax_of = |value: &Value| {
         let category = Category::ALL
             .into_iter()
-            .find(|one| value["category"] == one.code());
+            .find(|entry| value["category"] == entry.code());
         tax(
             category.expect("a category"),
             value["rate"].as_str().unwrap_or("0"),
@@ -148,15 +155,15 @@ fn the_official_examples_follow_from_their_lines() {
         let expected = known_totals(&case);
         let items = list(&case["lines"])
             .iter()
-            .map(|line| one(cents(&line["net"]), tax_of(line)));
+            .map(|line| single_item(cents(&line["net"]), tax_of(line)));
         let mut basis = basis(items.collect());
         for (name, is_charge) in [("allowances", false), ("charges", true)] {
             basis
                 .reductions
-                .extend(list(&case[name]).iter().map(|one| Reduction {
+                .extend(list(&case[name]).iter().map(|entry| Reduction {
                     is_charge,
-                    tax: Some(tax_of(one)),
-                    ..discount(Size::Amount(cents(&one["amount"])))
+                    tax: Some(tax_of(entry)),
+                    ..discount(Size::Amount(cents(&entry["amount"])))
                 }));
         }
         basis.prepaid = expected.prepaid;
@@ -184,7 +191,7 @@ fn a_category_keeps_the_reasons_of_all_its_lines() {
     let joined = |reasons: &[(Option<&str>, Option<&str>)]| {
         let items = reasons.iter().map(|(reason, code)| {
             let (reason, reason_code) = (reason.map(str::to_owned), code.map(str::to_owned));
-            one(
+            single_item(
                 100,
                 Tax {
                     reason,
@@ -222,8 +229,8 @@ fn a_category_keeps_the_reasons_of_all_its_lines() {
 fn a_discount_is_split_between_the_rates_by_their_amounts() {
     for sign in [1, -1] {
         let mut basis = basis(vec![
-            one(sign * 1_000, standard("7")),
-            one(sign * 3_000, standard("19")),
+            single_item(sign * 1_000, standard("7")),
+            single_item(sign * 3_000, standard("19")),
         ]);
         basis.reductions = vec![discount(Size::Amount(101))];
         let parts = compute(basis).expect("small amounts").adjustments;
@@ -295,7 +302,7 @@ proptest! {
         }
         for total in &taxes {
             let own_lines = lines.iter().filter(|line| line.tax.key() == total.tax.key()).map(|line| line.amount);
-            let own = adjustments.iter().filter(|one| one.tax.as_ref().map(Tax::key) == Some(total.tax.key()));
+            let own = adjustments.iter().filter(|adjustment| adjustment.tax.as_ref().map(Tax::key) == Some(total.tax.key()));
             assert_eq!(total.taxable, own_lines.chain(own.map(signed)).sum::<i64>());
             let exact = Decimal::from(total.taxable) * total.tax.percent.0 / Decimal::ONE_HUNDRED;
             assert!((exact - Decimal::from(total.amount)).abs() < Decimal::ONE);
@@ -314,13 +321,13 @@ proptest! {
         let as_given = compute(Basis { prices: Prices::Net, ..basis.clone() }).expect("small amounts");
         let gross = compute(Basis { prices: Prices::Gross, ..basis }).expect("small amounts");
         let lines = gross.lines.iter().map(|line| line.gross.expect("a gross amount").amount);
-        let adjustments = gross.adjustments.iter().map(|one| one.sign() * one.gross.expect("a gross amount"));
+        let adjustments = gross.adjustments.iter().map(|adjustment| adjustment.sign() * adjustment.gross.expect("a gross amount"));
         assert_eq!(gross.totals.total, lines.chain(adjustments).sum::<i64>());
         assert_eq!(gross.totals.total, as_given.totals.net);
     }
 
     #[test]
-    fn extreme_input_is_computed_or_refused(
+    fn extreme_input_is_computed_or_rejected(
         lines in vec((extreme_number(), extreme_number(), extreme_number(), extreme_reductions()), 0..3),
         reductions in extreme_reductions(),
         prices in select(vec![Prices::Net, Prices::Gross]),

@@ -182,32 +182,35 @@ pub fn named() -> Vec<(String, Document)> {
     };
     let cases = [
         ("usual", usual.clone()),
-        ("gross", computed(|it| it.prices = Prices::Gross)),
-        ("yen", computed(|it| it.currency = currency("JPY"))),
+        ("gross", computed(|basis| basis.prices = Prices::Gross)),
+        ("yen", computed(|basis| basis.currency = currency("JPY"))),
         (
             "francs",
-            computed(|it| (it.currency, it.round_to) = (currency("CHF"), 5)),
+            computed(|basis| (basis.currency, basis.round_to) = (currency("CHF"), 5)),
         ),
-        ("prepaid", computed(|it| it.prepaid = 2_000)),
-        ("overpaid", computed(|it| it.prepaid = 200_000)),
+        ("prepaid", computed(|basis| basis.prepaid = 2_000)),
+        ("overpaid", computed(|basis| basis.prepaid = 200_000)),
         (
             "negative",
-            computed(|it| it.items[0].line.price = number("-80")),
+            computed(|basis| basis.items[0].line.price = number("-80")),
         ),
         (
             "free",
             document(basis(vec![item(Number::ONE, Number::ZERO, standard("19"))])),
         ),
-        ("draft", changed(|it| it.number = None)),
-        ("credit-note", changed(|it| it.kind = Kind::CreditNote)),
+        ("draft", changed(|basis| basis.number = None)),
+        (
+            "credit-note",
+            changed(|basis| basis.kind = Kind::CreditNote),
+        ),
         (
             "credit-note-without-account",
-            changed(|it| (it.kind, it.payment) = (Kind::CreditNote, Payment::default())),
+            changed(|basis| (basis.kind, basis.payment) = (Kind::CreditNote, Payment::default())),
         ),
         (
             "without-account",
-            changed(|it| {
-                it.payment = Payment {
+            changed(|basis| {
+                basis.payment = Payment {
                     reference: some("7"),
                     ..Payment::default()
                 }
@@ -215,7 +218,7 @@ pub fn named() -> Vec<(String, Document)> {
         ),
         (
             "markup",
-            changed(|it| it.lines[0].name = "<b>\"Nuts\" & 'bolts'</b>\r\n]]>\t木🪵".into()),
+            changed(|basis| basis.lines[0].name = "<b>\"Nuts\" & 'bolts'</b>\r\n]]>\t木🪵".into()),
         ),
         ("bare", changed(make_bare)),
     ];

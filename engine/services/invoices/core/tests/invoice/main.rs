@@ -6,7 +6,7 @@
 )]
 
 mod arithmetic;
-mod damage;
+mod corruption;
 mod documents;
 mod sheets;
 mod statements;
@@ -30,8 +30,8 @@ fn number(text: &str) -> Number {
 }
 
 /// Returns the entries of a folder, sorted by name.
-fn entries(folder: &Path) -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(folder).expect("a folder");
+fn entries(directory: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(directory).expect("a folder");
     let mut paths: Vec<PathBuf> = entries
         .map(|entry| entry.expect("an entry").path())
         .collect();

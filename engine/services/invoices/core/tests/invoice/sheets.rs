@@ -130,7 +130,7 @@ fn ordinary_sheets_are_read() {
 }
 
 #[test]
-fn headers_and_cells_tell_the_currency_and_whether_vat_is_included() {
+fn headers_and_cells_determine_the_currency_and_whether_vat_is_included() {
     for (text, prices, currency) in [
         ("Name,Price\nTea,4", None, None),
         ("Name,Price\nTea,$4", None, None),
@@ -160,7 +160,7 @@ fn headers_and_cells_tell_the_currency_and_whether_vat_is_included() {
     ] {
         let sheet = sheet::read(text.as_bytes()).expect(text);
         assert_eq!(
-            (sheet.prices, sheet.currency.map(|it| it.code())),
+            (sheet.prices, sheet.currency.map(|found| found.code())),
             (prices, currency),
             "{text}"
         );
@@ -168,7 +168,7 @@ fn headers_and_cells_tell_the_currency_and_whether_vat_is_included() {
 }
 
 /// Checks how the error for each text starts and ends.
-fn assert_refused(cases: &[(&str, &str, &str)]) {
+fn assert_rejected(cases: &[(&str, &str, &str)]) {
     for (text, start, end) in cases {
         let error = sheet::read(text.as_bytes()).expect_err(text).to_string();
         assert!(error.starts_with(start) && error.ends_with(end), "{error}");
@@ -176,8 +176,8 @@ fn assert_refused(cases: &[(&str, &str, &str)]) {
 }
 
 #[test]
-fn a_file_that_is_no_clear_table_is_refused_with_a_remedy() {
-    assert_refused(&[
+fn a_file_that_is_no_clear_table_is_rejected_with_a_remedy() {
+    assert_rejected(&[
         ("", "the file is empty", "`Name,Quantity,Price,VAT`"),
         (
             "Tea,2,4",
@@ -210,8 +210,8 @@ fn a_file_that_is_no_clear_table_is_refused_with_a_remedy() {
 }
 
 #[test]
-fn a_wrong_line_is_refused_with_its_place_and_a_remedy() {
-    assert_refused(&[
+fn a_wrong_line_is_rejected_with_its_location_and_a_remedy() {
+    assert_rejected(&[
         (
             "Name,Price\nTea,\nCake,3",
             "row 2, column B (Price): an empty cell is not a valid price",
@@ -331,7 +331,7 @@ fn the_totals_give_the_lines_their_vat() {
 #[test]
 fn nothing_among_the_totals_is_an_item() {
     let paid = format!("{SITE}Acompte versé;;;300,00 €\nReste à payer;;;900,00 €");
-    assert_refused(&[(&paid, "row 6, column D (Total HT)", "on the invoice")]);
+    assert_rejected(&[(&paid, "row 6, column D (Total HT)", "on the invoice")]);
     for (rest, start, end) in [
         (
             "Subtotal,,,200\nDiscount,,,20.00\nTotal,,,180",
@@ -363,7 +363,7 @@ fn nothing_among_the_totals_is_an_item() {
         ("VAT 7%,,,7\nVAT 19%,,,19", "row 3", "`VAT %`"),
         ("VAT 7%,,,38", "row 3, column D", "their rates"),
     ] {
-        assert_refused(&[(&format!("{CHAIR}{rest}"), start, end)]);
+        assert_rejected(&[(&format!("{CHAIR}{rest}"), start, end)]);
     }
 }
 
@@ -414,8 +414,8 @@ fn quantities_and_prices_are_found_under_their_other_names() {
 }
 
 #[test]
-fn a_column_with_two_meanings_is_refused() {
-    assert_refused(&[
+fn a_column_with_two_meanings_is_rejected() {
+    assert_rejected(&[
         (
             "Item,Qty,Price,Tax\nBook,2,20.00,7.60\nPen,1,50.00,9.50",
             "row 2, column D",

@@ -11,7 +11,7 @@ type Write = fn(&Document) -> String;
 const SYNTAXES: [(&str, Write); 2] = [("ubl", ubl::write), ("cii", cii::write)];
 
 /// Removes the facts that neither syntax holds.
-fn as_held(mut document: Document) -> Document {
+fn representable(mut document: Document) -> Document {
     for line in &mut document.lines {
         line.gross = None;
     }
@@ -34,7 +34,7 @@ fn what_is_written_is_read_back() {
         for (syntax, write) in SYNTAXES {
             assert_eq!(
                 read(write(&document).as_bytes()),
-                Ok(as_held(document.clone())),
+                Ok(representable(document.clone())),
                 "{name} in {syntax}"
             );
         }
@@ -48,7 +48,7 @@ fn the_writers_supply_and_drop_what_the_rules_demand() {
         let reasons: Vec<_> = found
             .adjustments
             .iter()
-            .flat_map(|one| one.reason.as_deref())
+            .flat_map(|adjustment| adjustment.reason.as_deref())
             .collect();
         assert_eq!(reasons, ["Rabatt", "Rabatt", "Zuschlag"]);
         assert_eq!(found.notes, ["bell here"]);
@@ -75,10 +75,10 @@ fn what_is_written_passes_the_schemas_and_the_official_rules() {
     else {
         return;
     };
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a folder");
     for (name, document) in [named(), random(40), vec![("untidy".into(), untidy())]].concat() {
         for (syntax, write) in SYNTAXES {
-            let file = folder.path().join(format!("{name}.{syntax}.xml"));
+            let file = directory.path().join(format!("{name}.{syntax}.xml"));
             std::fs::write(file, write(&document)).expect("a file");
         }
     }
@@ -87,7 +87,7 @@ fn what_is_written_passes_the_schemas_and_the_official_rules() {
             env!("CARGO_MANIFEST_DIR"),
             "/tests/invoice/check.py"
         ))
-        .args([&rules.join(".."), folder.path()])
+        .args([&rules.join(".."), directory.path()])
         .output()
         .expect("Python runs");
     let [complaints, errors] =

@@ -58,7 +58,7 @@ fn has_qualifier<'a>(
     nodes: impl Iterator<Item = Node<'a>>,
     attribute: Symbol,
 ) -> bool {
-    let owner = check.one(nodes.filter(|node| node.attribute(attribute).is_some()));
+    let owner = check.single(nodes.filter(|node| node.attribute(attribute).is_some()));
     owner
         .and_then(|node| node.attribute(attribute))
         .is_some_and(|value| !value.trim_ascii().is_empty())
@@ -66,7 +66,7 @@ fn has_qualifier<'a>(
 
 fn is_filled<'a>(check: &Checker, nodes: impl Iterator<Item = Node<'a>>) -> bool {
     check
-        .one(nodes)
+        .single(nodes)
         .is_some_and(|node| !node.trimmed().is_empty())
 }
 
@@ -169,7 +169,7 @@ fn other_parties(check: &Checker, document: &Document<'_>) {
         );
     }
     if let Some(address) =
-        check.one(root.all([Transaction, Delivery, ShipToTradeParty, PostalTradeAddress]))
+        check.single(root.all([Transaction, Delivery, ShipToTradeParty, PostalTradeAddress]))
     {
         check.filled("BR-57", address, [CountryID]);
     }
@@ -208,7 +208,7 @@ fn payment(check: &Checker, document: &Document<'_>) {
         }
     }
     let cards = document.every(ApplicableTradeSettlementFinancialCard);
-    for number in cards.filter_map(|card| check.one(card.all([ID]))) {
+    for number in cards.filter_map(|card| check.single(card.all([ID]))) {
         model::check_card_number(check, number);
     }
 }

@@ -43,14 +43,14 @@ pub(crate) fn check(check: &Checker, document: &Document<'_>) {
 /// Returns whether a `SpecifiedTradeAllowanceCharge` is an allowance or a charge.
 fn adjustment(check: &Checker, node: Node<'_>) -> Option<Adjustment> {
     check
-        .one(node.all([ChargeIndicator, Indicator]))
+        .single(node.all([ChargeIndicator, Indicator]))
         .and_then(Adjustment::of)
 }
 
 /// Returns whether the type of a tax is VAT.
 fn is_vat(check: &Checker, tax: Node<'_>) -> bool {
     check
-        .one(tax.all([TypeCode]))
+        .single(tax.all([TypeCode]))
         .is_some_and(|code| code.text().eq_ignore_ascii_case("VAT"))
 }
 

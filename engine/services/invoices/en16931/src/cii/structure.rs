@@ -34,7 +34,7 @@ pub(super) fn check(check: &Checker, document: &Document<'_>) {
     let mut billed = root.all([Transaction, Line, LineDelivery, BilledQuantity]);
     let has_billed_unit = billed.any(|quantity| quantity.attribute(unitCode).is_some());
     for node in document.nodes() {
-        if let Some(section) = section_by_place(limits, node) {
+        if let Some(section) = section_by_position(limits, node) {
             section.check(check, node);
         } else {
             by_type(check, limits, node);
@@ -62,7 +62,7 @@ pub(super) fn check(check: &Checker, document: &Document<'_>) {
     settlement(check, document);
 }
 
-fn section_by_place<'l>(limits: &'l Limits, node: Node<'_>) -> Option<&'l Section> {
+fn section_by_position<'l>(limits: &'l Limits, node: Node<'_>) -> Option<&'l Section> {
     let is_in_line = || node.is_at([Transaction, Line]);
     Some(match node.symbol() {
         ExchangedDocumentContext if node.is_at([]) => &limits.context,
@@ -186,10 +186,10 @@ fn exclusive<const N: usize>(
     check: &Checker,
     rule: RuleId,
     node: Node<'_>,
-    one: [Symbol; N],
+    path: [Symbol; N],
     other: [Symbol; N],
 ) {
-    check.forbid(rule, node.first(one).and(node.first(other)));
+    check.forbid(rule, node.first(path).and(node.first(other)));
 }
 
 /// Returns the additional references of one type, whose code may have white space around it.

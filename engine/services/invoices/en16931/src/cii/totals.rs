@@ -38,14 +38,14 @@ pub(super) fn check(check: &Checker, document: &Document<'_>) {
     let root = document.root();
     let currency = |name| {
         check
-            .one(root.all([Transaction, Settlement, name]))
+            .single(root.all([Transaction, Settlement, name]))
             .map(Node::text)
     };
     let currencies = Currencies {
         invoice: currency(InvoiceCurrencyCode),
         accounting: currency(TaxCurrencyCode),
     };
-    let Some(totals) = check.one(document.every(Totals)) else {
+    let Some(totals) = check.single(document.every(Totals)) else {
         let settlement = root.nearest(&[Transaction, Settlement]);
         if currencies.invoice.is_some() {
             check.fail_number("BR-CO-15", Stated::new(settlement, None), None);
@@ -171,10 +171,10 @@ fn vat_totals(check: &Checker, root: Node<'_>, totals: Node<'_>, currencies: &Cu
         amounts().any(|amount| !is_in(amount, currencies.invoice) || is_in_cents(amount)),
     );
     if currencies.accounting.is_some() {
-        let place = in_accounting_currency().next().unwrap_or(totals);
+        let location = in_accounting_currency().next().unwrap_or(totals);
         check.require(
             "BR-DEC-15",
-            place,
+            location,
             in_accounting_currency().any(is_in_cents),
         );
     }

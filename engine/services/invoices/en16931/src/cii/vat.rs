@@ -5,7 +5,7 @@ use crate::{
     checker::{Checker, first_number, numbers},
     names::Symbol,
     value::{equals_float, float, round_float},
-    vat::{Breakdown, CATEGORIES, Category, Identifiers, Place, SPLIT_PAYMENT, Tally, Tolerance},
+    vat::{Breakdown, CATEGORIES, Category, Identifiers, SPLIT_PAYMENT, Site, Tally, Tolerance},
     xml::{Document, Node},
 };
 use rust_decimal::Decimal;
@@ -46,7 +46,7 @@ pub(super) fn check(check: &Checker, document: &Document<'_>) {
 }
 
 fn category(check: &Checker, tax: Node<'_>) -> Option<Category> {
-    Category::of(check.one(tax.all([CategoryCode]))?.text())
+    Category::of(check.single(tax.all([CategoryCode]))?.text())
 }
 
 /// Returns the category whose rules apply to a breakdown. The standard and zero-rated rules ignore the tax type.
@@ -107,19 +107,19 @@ fn uses(check: &Checker, document: &Document<'_>) {
             .next()
             .is_some(),
     };
-    let check_use = |place, tax| {
+    let check_use = |site, tax| {
         let Some(category) = category(check, tax).filter(|_| is_vat(check, tax)) else {
             return;
         };
         check.require(
-            category.identifiers_rule(place),
+            category.identifiers_rule(site),
             tax,
             category.accepts(&identifiers),
         );
-        category.check_rate(check, place, tax, RateApplicablePercent);
+        category.check_rate(check, site, tax, RateApplicablePercent);
     };
     for tax in document.below(Transaction, [Line, LineSettlement, ApplicableTradeTax]) {
-        check_use(Place::Line, tax);
+        check_use(Site::Line, tax);
     }
     for node in document.every(AllowanceCharge) {
         if let Some(adjustment) = adjustment(check, node) {
@@ -131,12 +131,12 @@ fn uses(check: &Checker, document: &Document<'_>) {
 
 fn tally(check: &Checker, root: Node<'_>) -> Tally {
     let mut tally = Tally::default();
-    let mut add = |place, amount, owner: Node<'_>, tax: Symbol| {
+    let mut add = |site, amount, owner: Node<'_>, tax: Symbol| {
         let categories = owner
             .all([tax, CategoryCode])
             .filter_map(|code| Category::of(code.text()));
         tally.add(
-            place,
+            site,
             amount,
             categories,
             numbers(owner, [tax, RateApplicablePercent]),
@@ -144,7 +144,7 @@ fn tally(check: &Checker, root: Node<'_>) -> Tally {
     };
     for line in root.all([Transaction, Line, LineSettlement]) {
         add(
-            Place::Line,
+            Site::Line,
             numbers(line, [LineTotals, LineTotalAmount]).sum(),
             line,
             ApplicableTradeTax,

@@ -136,7 +136,7 @@ fn parties(check: &Checker, document: &Document<'_>) {
     let schemes = document
         .every(PartyTaxScheme)
         .filter(|&scheme| is_vat(check, scheme));
-    for id in schemes.filter_map(|scheme| check.one(scheme.all([CompanyID]))) {
+    for id in schemes.filter_map(|scheme| check.single(scheme.all([CompanyID]))) {
         let prefix = model::vat_prefix(id.text());
         if prefix != GREEK_VAT_PREFIX && !COUNTRIES.contains_fragment(prefix) {
             check.fail_on("BR-CO-09", id, id.text());
@@ -173,7 +173,7 @@ fn payment(check: &Checker, document: &Document<'_>) {
 }
 
 fn period(check: &Checker, period: Node<'_>) {
-    let [start, end] = [StartDate, EndDate].map(|name| check.one(period.all([name])));
+    let [start, end] = [StartDate, EndDate].map(|name| check.single(period.all([name])));
     let has_date = start.is_some() || end.is_some();
     let order = if is_in_line(period) {
         check.require("BR-CO-20", period, has_date);
@@ -201,7 +201,7 @@ fn allowance_or_charge(check: &Checker, node: Node<'_>) {
     let Some(adjustment) = adjustment(check, node) else {
         return;
     };
-    check.one(node.all([Amount]));
+    check.single(node.all([Amount]));
     if node.is_at([]) {
         adjustment.check(check, node, Level::Document, &NAMES);
         check.require(

@@ -38,7 +38,7 @@ fn is_in_line(node: Node<'_>) -> bool {
 /// Returns whether an `AllowanceCharge` is an allowance or a charge.
 fn adjustment(check: &Checker, node: Node<'_>) -> Option<Adjustment> {
     check
-        .one(node.all([ChargeIndicator]))
+        .single(node.all([ChargeIndicator]))
         .and_then(Adjustment::of)
 }
 

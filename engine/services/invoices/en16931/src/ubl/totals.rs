@@ -29,7 +29,7 @@ const TWO_DECIMALS: [(RuleId, Symbol); 8] = [
 ];
 
 pub(super) fn check(check: &Checker, document: &Document<'_>) {
-    if let Some(totals) = check.one(document.every(LegalMonetaryTotal)) {
+    if let Some(totals) = check.single(document.every(LegalMonetaryTotal)) {
         REQUIRED
             .into_iter()
             .for_each(|(rule, name)| check.present(rule, totals, [name]));
@@ -114,7 +114,7 @@ fn vat_totals(check: &Checker, document: &Document<'_>) {
             Some(cents(sum)),
         );
     }
-    if let Some(currency) = check.one(root.all([TaxCurrencyCode])) {
+    if let Some(currency) = check.single(root.all([TaxCurrencyCode])) {
         let mut amounts = document.below(TaxTotal, [TaxAmount]);
         check.require(
             "BR-53",
@@ -125,7 +125,7 @@ fn vat_totals(check: &Checker, document: &Document<'_>) {
 }
 
 fn total_with_vat(check: &Checker, root: Node<'_>) {
-    let Some(currency) = check.one(root.all([DocumentCurrencyCode])) else {
+    let Some(currency) = check.single(root.all([DocumentCurrencyCode])) else {
         return;
     };
     let mut amounts = root

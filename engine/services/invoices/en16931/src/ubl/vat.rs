@@ -5,7 +5,7 @@ use crate::{
     checker::{Checker, Stated, numbers},
     names::{Symbol, ubl::*},
     value::{exact, float},
-    vat::{Breakdown, CATEGORIES, Category, Identifiers, Place, SPLIT_PAYMENT, Tally, Tolerance},
+    vat::{Breakdown, CATEGORIES, Category, Identifiers, SPLIT_PAYMENT, Site, Tally, Tolerance},
     xml::{Document, Node},
 };
 use rust_decimal::Decimal;
@@ -15,7 +15,7 @@ use rust_decimal::Decimal;
 enum Owner {
     Item,
     /// An `AllowanceCharge`, with its kind if its charge indicator is valid.
-    Adjustment(Option<Place>),
+    Adjustment(Option<Site>),
     Breakdown,
     Other,
 }
@@ -32,7 +32,7 @@ struct Mention<'a> {
 
 impl<'a> Mention<'a> {
     fn read(check: &Checker, node: Node<'a>, owner: Owner) -> Self {
-        let code = check.one(node.all([ID])).map_or("", Node::text);
+        let code = check.single(node.all([ID])).map_or("", Node::text);
         Self {
             node,
             owner,
@@ -42,10 +42,10 @@ impl<'a> Mention<'a> {
         }
     }
 
-    fn place(&self) -> Option<Place> {
+    fn site(&self) -> Option<Site> {
         match self.owner {
-            Owner::Item => Some(Place::Line),
-            Owner::Adjustment(place) => place,
+            Owner::Item => Some(Site::Line),
+            Owner::Adjustment(site) => site,
             Owner::Breakdown | Owner::Other => None,
         }
     }
@@ -106,7 +106,7 @@ fn mentions<'a>(check: &Checker, document: &'a Document<'_>) -> Vec<Mention<'a>>
         .map(|node| Mention::read(check, node, Owner::Item))
         .collect();
     for parent in document.every(AllowanceCharge) {
-        let owner = Owner::Adjustment(adjustment(check, parent).map(Place::from));
+        let owner = Owner::Adjustment(adjustment(check, parent).map(Site::from));
         mentions.extend(
             parent
                 .all([TaxCategory])
@@ -148,32 +148,38 @@ fn use_and_breakdown(check: &Checker, category: Category, own: &[&Mention<'_>]) 
         .filter(|mention| mention.is_vat && mention.is_breakdown())
         .count();
     let holds = match category {
-        Category::Standard => any(|it| it.is_use()) == any(|it| it.is_breakdown()),
-        _ if !category.is_taxed() => vat_breakdowns == 1 || !any(|it| it.is_vat),
-        _ if !any(|it| it.is_use() && it.is_vat) => vat_breakdowns == 0,
-        Category::CanaryIslands => any(|it| it.is_breakdown() && it.is_untrimmed_match()),
-        _ => any(|it| it.is_breakdown() && it.is_untrimmed_match() && it.is_vat),
+        Category::Standard => {
+            any(|mention| mention.is_use()) == any(|mention| mention.is_breakdown())
+        }
+        _ if !category.is_taxed() => vat_breakdowns == 1 || !any(|mention| mention.is_vat),
+        _ if !any(|mention| mention.is_use() && mention.is_vat) => vat_breakdowns == 0,
+        Category::CanaryIslands => {
+            any(|mention| mention.is_breakdown() && mention.is_untrimmed_match())
+        }
+        _ => {
+            any(|mention| mention.is_breakdown() && mention.is_untrimmed_match() && mention.is_vat)
+        }
     };
     check.require(category.rule(1), own[0].node, holds);
 }
 
 /// Checks rules 2 to 4 of a category.
 fn parties(check: &Checker, category: Category, own: &[&Mention<'_>], identifiers: &Identifiers) {
-    for place in [Place::Line, Place::Allowance, Place::Charge] {
-        let here = || own.iter().filter(|mention| mention.place() == Some(place));
-        let trigger = here().find(|mention| match (category, place) {
-            (Category::Standard, Place::Line) => true,
-            (Category::CanaryIslands, Place::Charge) => {
+    for site in [Site::Line, Site::Allowance, Site::Charge] {
+        let at_site = || own.iter().filter(|mention| mention.site() == Some(site));
+        let trigger = at_site().find(|mention| match (category, site) {
+            (Category::Standard, Site::Line) => true,
+            (Category::CanaryIslands, Site::Charge) => {
                 mention.is_vat && mention.is_untrimmed_match()
             }
-            (Category::OutOfScope, Place::Allowance | Place::Charge) => {
+            (Category::OutOfScope, Site::Allowance | Site::Charge) => {
                 mention.is_vat && mention.is_on_document_adjustment()
             }
             _ => mention.is_vat,
         });
         let Some(trigger) = trigger else { continue };
-        let rule = category.identifiers_rule(place);
-        if here().any(|mention| mention.is_vat) {
+        let rule = category.identifiers_rule(site);
+        if at_site().any(|mention| mention.is_vat) {
             check.require(rule, trigger.node, category.accepts(identifiers));
         } else {
             check.fail_with(
@@ -188,13 +194,13 @@ fn parties(check: &Checker, category: Category, own: &[&Mention<'_>], identifier
 /// Checks rules 5 to 7 of all categories.
 fn rates(check: &Checker, mentions: &[Mention<'_>]) {
     for mention in mentions.iter().filter(|mention| mention.is_vat) {
-        if let (Some(category), Some(place)) = (mention.category, mention.place())
-            && (place != Place::Line
+        if let (Some(category), Some(site)) = (mention.category, mention.site())
+            && (site != Site::Line
                 || LINES
                     .into_iter()
                     .any(|line| mention.node.is_in([line, Item])))
         {
-            category.check_rate(check, place, mention.node, Percent);
+            category.check_rate(check, site, mention.node, Percent);
         }
     }
 }
@@ -209,7 +215,7 @@ struct LineTally {
 fn tallies(check: &Checker, document: &Document<'_>) -> [LineTally; 2] {
     fn add<const N: usize>(
         tally: &mut Tally,
-        place: Place,
+        site: Site,
         amount: Decimal,
         owner: Node<'_>,
         path: [Symbol; N],
@@ -219,7 +225,7 @@ fn tallies(check: &Checker, document: &Document<'_>) -> [LineTally; 2] {
             .all(path)
             .flat_map(|category| numbers(category, [Percent]));
         tally.add(
-            place,
+            site,
             amount,
             codes.filter_map(|code| Category::of(code.trimmed())),
             rates,
@@ -228,11 +234,11 @@ fn tallies(check: &Checker, document: &Document<'_>) -> [LineTally; 2] {
     let mut adjustments = Tally::default();
     for node in document.every(AllowanceCharge) {
         // Only document-level adjustments add an amount, but any adjustment marks its rate as used.
-        let (place, amount) = match adjustment(check, node) {
+        let (site, amount) = match adjustment(check, node) {
             Some(kind) if node.is_at([]) => (kind.into(), numbers(node, [Amount]).sum()),
-            _ => (Place::Charge, Decimal::ZERO),
+            _ => (Site::Charge, Decimal::ZERO),
         };
-        add(&mut adjustments, place, amount, node, [TaxCategory]);
+        add(&mut adjustments, site, amount, node, [TaxCategory]);
     }
     LINES.map(|name| {
         let mut tally = adjustments.clone();
@@ -240,7 +246,7 @@ fn tallies(check: &Checker, document: &Document<'_>) -> [LineTally; 2] {
             let amount = numbers(line, [LineExtensionAmount]).sum();
             add(
                 &mut tally,
-                Place::Line,
+                Site::Line,
                 amount,
                 line,
                 [Item, ClassifiedTaxCategory],
@@ -263,7 +269,7 @@ fn breakdown(check: &Checker, subtotal: Node<'_>, tallies: &[LineTally; 2]) {
     );
     check.two_decimals("BR-DEC-19", subtotal, [TaxableAmount]);
     check.two_decimals("BR-DEC-20", subtotal, [TaxAmount]);
-    let element = check.one(
+    let element = check.single(
         subtotal
             .all([TaxCategory])
             .filter(|&node| is_vat(check, node)),
@@ -341,7 +347,7 @@ fn taxable_amount(
 fn intra_community(check: &Checker, root: Node<'_>) {
     let is_given =
         |node: Option<Node<'_>>| node.is_some_and(|node| node.text().chars().nth(1).is_some());
-    let date = check.one(root.all([Delivery, ActualDeliveryDate]));
+    let date = check.single(root.all([Delivery, ActualDeliveryDate]));
     let has_period = root
         .all([InvoicePeriod])
         .any(|period| period.children().next().is_some());
@@ -360,7 +366,7 @@ fn intra_community(check: &Checker, root: Node<'_>) {
     check.require(
         "BR-IC-12",
         root.nearest(&country),
-        is_given(check.one(root.all(country))),
+        is_given(check.single(root.all(country))),
     );
 }
 
@@ -368,14 +374,14 @@ fn intra_community(check: &Checker, root: Node<'_>) {
 fn out_of_scope(check: &Checker, mentions: &[Mention<'_>]) {
     for mention in mentions
         .iter()
-        .filter(|it| it.is_vat && it.category != Some(Category::OutOfScope))
+        .filter(|candidate| candidate.is_vat && candidate.category != Some(Category::OutOfScope))
     {
-        let rule = match mention.place() {
+        let rule = match mention.site() {
             None if mention.is_breakdown() => "BR-O-11",
             None => continue,
-            Some(Place::Line) => "BR-O-12",
-            Some(Place::Allowance) => "BR-O-13",
-            Some(Place::Charge) => "BR-O-14",
+            Some(Site::Line) => "BR-O-12",
+            Some(Site::Allowance) => "BR-O-13",
+            Some(Site::Charge) => "BR-O-14",
         };
         check.fail(rule, mention.node);
     }
@@ -392,8 +398,10 @@ fn split_payment(check: &Checker, document: &Document<'_>, mentions: &[Mention<'
             .filter(|country| country.text() != "IT"),
     );
     let with_code = |code| {
-        let counts = |it: &&Mention<'_>| {
-            it.owner == Owner::Item || it.is_breakdown() || it.is_on_document_adjustment()
+        let counts = |mention: &&Mention<'_>| {
+            mention.owner == Owner::Item
+                || mention.is_breakdown()
+                || mention.is_on_document_adjustment()
         };
         mentions
             .iter()

@@ -14,25 +14,25 @@ const LARGEST_STRUCTURE: usize = 4 << 20;
 /// The maximum total decompressed size of all such streams.
 const ALL_STRUCTURES: usize = 64 << 20;
 /// The maximum number of name tree nodes to visit. A corrupt tree may have cycles.
-const MOST_NODES: usize = 1024;
+const MAX_NODES: usize = 1024;
 
 pub(crate) fn attachment(pdf: &[u8]) -> Result<Vec<u8>, PaperError> {
     // The input is untrusted, and lopdf does not guarantee that it never panics.
-    panic::catch_unwind(|| extract(pdf)).unwrap_or_else(|_| Err(damaged("it cannot be parsed")))
+    panic::catch_unwind(|| extract(pdf)).unwrap_or_else(|_| Err(corrupt("it cannot be parsed")))
 }
 
 fn extract(pdf: &[u8]) -> Result<Vec<u8>, PaperError> {
     let document = load(pdf)?;
     let catalog = document
         .catalog()
-        .map_err(|_| damaged("it has no catalog"))?;
+        .map_err(|_| corrupt("it has no catalog"))?;
     let files = files(&document, catalog);
     let named = |name| files.iter().find(|file| has_name(&document, file, name));
     let file = NAMES
         .into_iter()
         .find_map(named)
         .ok_or(PaperError::NoAttachment)?;
-    let stream = content(&document, file).ok_or_else(|| damaged("its attachment is missing"))?;
+    let stream = content(&document, file).ok_or_else(|| corrupt("its attachment is missing"))?;
     unpack(stream)
 }
 
@@ -63,10 +63,10 @@ fn files<'a>(document: &'a Document, catalog: &'a Dictionary) -> Vec<&'a Diction
     let mut nodes: Vec<_> = names
         .flat_map(|names| children(document, names, b"EmbeddedFiles"))
         .collect();
-    for _ in 0..MOST_NODES {
+    for _ in 0..MAX_NODES {
         let Some(node) = nodes.pop() else { break };
-        files.extend(children(document, node, b"Names").take(MOST_NODES));
-        nodes.extend(children(document, node, b"Kids").take(MOST_NODES));
+        files.extend(children(document, node, b"Names").take(MAX_NODES));
+        nodes.extend(children(document, node, b"Kids").take(MAX_NODES));
     }
     files
 }
@@ -120,7 +120,7 @@ fn unpack(stream: &Stream) -> Result<Vec<u8>, PaperError> {
             .map_err(explain)?
     };
     match xml.len() {
-        0 => Err(damaged("its attachment is empty")),
+        0 => Err(corrupt("its attachment is empty")),
         1..=LARGEST_XML => Ok(xml),
         _ => Err(PaperError::TooLarge { limit: LARGEST_XML }),
     }
@@ -132,7 +132,7 @@ fn inflate(packed: &[u8]) -> Result<Vec<u8>, PaperError> {
     let mut reader = ZlibDecoder::new(packed).take(LARGEST_XML as u64 + 1);
     reader
         .read_to_end(&mut xml)
-        .map_err(|_| damaged("its attachment cannot be decompressed"))?;
+        .map_err(|_| corrupt("its attachment cannot be decompressed"))?;
     Ok(xml)
 }
 
@@ -147,6 +147,6 @@ fn explain(error: lopdf::Error) -> PaperError {
     }
 }
 
-fn damaged(reason: &str) -> PaperError {
+fn corrupt(reason: &str) -> PaperError {
     PaperError::Damaged(reason.to_owned())
 }

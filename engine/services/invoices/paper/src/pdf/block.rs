@@ -158,7 +158,7 @@ impl<'a> Block<'a> {
     pub fn stack(blocks: impl IntoIterator<Item = Block<'a>>) -> Block<'a> {
         let mut stack = Block::default();
         for block in blocks {
-            stack.place(stack.height, block);
+            stack.add_at(stack.height, block);
         }
         stack
     }
@@ -167,7 +167,7 @@ impl<'a> Block<'a> {
     pub fn row(blocks: impl IntoIterator<Item = Block<'a>>) -> Block<'a> {
         let mut row = Block::default();
         for block in blocks {
-            row.place(0.0, block);
+            row.add_at(0.0, block);
         }
         row
     }
@@ -178,7 +178,7 @@ impl<'a> Block<'a> {
     }
 
     /// Adds another block with its top at `y`, growing this one to fit.
-    pub fn place(&mut self, y: f32, block: Block<'a>) {
+    pub fn add_at(&mut self, y: f32, block: Block<'a>) {
         self.height = self.height.max(y + block.height);
         let moved = |mark: Mark<'a>| Mark {
             y: mark.y + y,
@@ -198,7 +198,7 @@ impl<'a> Block<'a> {
         let (above, below): (Vec<_>, Vec<_>) = self.marks.into_iter().partition(fits);
         let top = below.iter().map(|mark| mark.y).fold(self.height, f32::min);
         let mut rest = Block::default();
-        rest.place(
+        rest.add_at(
             -top,
             Block {
                 height: self.height,

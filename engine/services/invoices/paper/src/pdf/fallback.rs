@@ -86,33 +86,33 @@ pub(super) fn shape(line: &str, fonts: &[&Shaper]) -> Vec<Segment> {
     let (levels, runs) = ParagraphBidiInfo::new(line, None).visual_runs(0..line.len());
     let mut segments = Vec::new();
     for run in runs {
-        let mut pieces = split_by_font(&line[run.clone()], fonts);
+        let mut parts = split_by_font(&line[run.clone()], fonts);
         let direction = if levels[run.start].is_rtl() {
-            pieces.reverse();
+            parts.reverse();
             Direction::RightToLeft
         } else {
             Direction::LeftToRight
         };
-        let pieces = pieces.into_iter();
-        segments.extend(pieces.map(|(index, text)| fonts[index].shape(text, direction)));
+        let parts = parts.into_iter();
+        segments.extend(parts.map(|(index, text)| fonts[index].shape(text, direction)));
     }
     segments
 }
 
 /// Splits a text into pieces of one font. Marks and joiners stay with the letter before them.
 fn split_by_font(text: &str, fonts: &[&Shaper]) -> Vec<(usize, String)> {
-    let mut pieces: Vec<(usize, String)> = Vec::new();
+    let mut parts: Vec<(usize, String)> = Vec::new();
     for letter in text.chars() {
-        let previous = pieces.last().map(|(index, _)| *index);
+        let previous = parts.last().map(|(index, _)| *index);
         let is_attached = |index: &usize| {
             is_joiner(letter) || is_combining_mark(letter) && fonts[*index].has(letter)
         };
         let first = || fonts.iter().position(|font| font.has(letter));
         let index = previous.filter(is_attached).or_else(first).unwrap_or(0);
-        match pieces.last_mut() {
-            Some((_, piece)) if previous == Some(index) => piece.push(letter),
-            _ => pieces.push((index, letter.to_string())),
+        match parts.last_mut() {
+            Some((_, part)) if previous == Some(index) => part.push(letter),
+            _ => parts.push((index, letter.to_string())),
         }
     }
-    pieces
+    parts
 }

@@ -36,23 +36,23 @@ impl<'a> Flow<'a> {
         } else {
             LEAST_ROOM
         };
-        if needed > self.room() {
+        if needed > self.remaining_height() {
             self.break_page();
         }
     }
 
     pub fn push(&mut self, mut block: Block<'a>) {
         self.keep_together(block.height);
-        while block.height > self.room() {
-            let (first, rest) = block.split(self.room());
-            self.page.place(self.page.height, first);
+        while block.height > self.remaining_height() {
+            let (first, rest) = block.split(self.remaining_height());
+            self.page.add_at(self.page.height, first);
             if rest.marks.is_empty() {
                 return;
             }
             self.break_page();
             block = rest;
         }
-        self.page.place(self.page.height, block);
+        self.page.add_at(self.page.height, block);
     }
 
     /// Adds vertical space, which does not carry over to the next page.
@@ -65,7 +65,7 @@ impl<'a> Flow<'a> {
         self.full
     }
 
-    fn room(&self) -> f32 {
+    fn remaining_height(&self) -> f32 {
         self.bottom - self.page.height
     }
 

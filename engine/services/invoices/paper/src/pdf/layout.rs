@@ -29,7 +29,7 @@ const STRONG: Style = Style::new(Bold, 9.0, 13.0, INK);
 const LABEL: Style = Style::new(Regular, 9.0, 13.0, MUTED);
 const DETAIL: Style = Style::new(Regular, 8.0, 11.0, MUTED);
 const TABLE_HEAD: Style = Style::new(Bold, 8.0, 11.0, MUTED);
-const FINE: Style = Style::new(Regular, 7.0, 9.5, MUTED);
+const FINE_PRINT: Style = Style::new(Regular, 7.0, 9.5, MUTED);
 const ADDRESS: Style = Style::new(Regular, 10.0, 13.0, INK);
 const TOTAL: Style = Style::new(Bold, 10.5, 15.0, INK);
 const LEAD: Style = Style::new(Bold, 13.0, 18.0, INK);
@@ -132,8 +132,8 @@ impl<'a> Layout<'a> {
         let count = bodies.len();
         let finish = |(body, number)| {
             let mut page = Block::row([self.watermark(), body]);
-            page.place(footer_top, footer.clone());
-            page.place(footer_bottom + 1.5 * MM, self.folio(number, count));
+            page.add_at(footer_top, footer.clone());
+            page.add_at(footer_bottom + 1.5 * MM, self.folio(number, count));
             page
         };
         bodies.into_iter().zip(1..).map(finish).collect()
@@ -151,16 +151,16 @@ impl<'a> Layout<'a> {
         Block::stack(texts.iter().map(|text| self.text(text, style, column)))
     }
 
-    /// Lays out text truncated to `most_lines` lines. Use only for text that is printed in full elsewhere.
-    fn excerpt(&self, text: &str, most_lines: usize, column: Column) -> Block<'a> {
+    /// Lays out text truncated to `max_lines` lines. Use only for text that is printed in full elsewhere.
+    fn excerpt(&self, text: &str, max_lines: usize, column: Column) -> Block<'a> {
         const ELLIPSIS: &str = " …";
-        let measure = |text: &str| FINE.width(text, self.fonts);
+        let measure = |text: &str| FINE_PRINT.width(text, self.fonts);
         let mut lines = wrap(text, column.width() - measure(ELLIPSIS), measure);
-        if lines.len() > most_lines {
-            lines.truncate(most_lines);
-            lines[most_lines - 1] += ELLIPSIS;
+        if lines.len() > max_lines {
+            lines.truncate(max_lines);
+            lines[max_lines - 1] += ELLIPSIS;
         }
-        Block::stack(lines.iter().map(|line| self.line(line, FINE, column)))
+        Block::stack(lines.iter().map(|line| self.line(line, FINE_PRINT, column)))
     }
 
     fn widest<'t>(&self, texts: impl IntoIterator<Item = &'t str>, style: Style) -> f32 {
@@ -190,7 +190,7 @@ impl<'a> Layout<'a> {
                 colour: ALERT,
                 ..LEAD
             };
-            title.place(
+            title.add_at(
                 title.height,
                 self.line(&stamp.to_uppercase(), style, RIGHT_HALF),
             );
@@ -203,12 +203,12 @@ impl<'a> Layout<'a> {
         let overflow = (head.height + GUTTER - FACTS_TOP).max(0.0);
         let sender = self.excerpt(&self.sheet.seller.join("\u{a0}· "), 3, window);
         let sender = sender.padded(0.0, 1.5 * MM);
-        head.place(overflow + self.page.address_top - sender.height, sender);
-        head.place(
+        head.add_at(overflow + self.page.address_top - sender.height, sender);
+        head.add_at(
             overflow + self.page.address_top,
             self.paragraphs(&self.sheet.buyer, ADDRESS, window),
         );
-        head.place(overflow + FACTS_TOP, self.facts(&self.sheet.facts, facts));
+        head.add_at(overflow + FACTS_TOP, self.facts(&self.sheet.facts, facts));
         head.height = BODY_TOP.max(head.height + GUTTER);
         head
     }
@@ -357,9 +357,9 @@ impl<'a> Layout<'a> {
             .padded(0.0, 1.0 * MM);
         let mut content = Block::stack([heading, self.facts(&self.sheet.account, column)]);
         if let Some(code) = self.code {
-            let hint = self.line(words.scan, FINE, column.flush_right());
-            content.place(STRONG.baseline() - FINE.baseline(), hint);
-            content.place(0.0, Block::of(Ink::Code(code), square, CODE_SIZE));
+            let hint = self.line(words.scan, FINE_PRINT, column.flush_right());
+            content.add_at(STRONG.baseline() - FINE_PRINT.baseline(), hint);
+            content.add_at(0.0, Block::of(Ink::Code(code), square, CODE_SIZE));
         }
         let content = content.padded(PADDING, PADDING);
         Block::row([Block::of(Ink::Fill(PANEL), FULL, content.height), content])
@@ -373,12 +373,12 @@ impl<'a> Layout<'a> {
         let groups = groups.into_iter().filter(|group| !group.is_empty());
         let columns = Block::row(groups.enumerate().map(|(at, group)| {
             let left = LEFT + at as f32 * step;
-            self.paragraphs(group, FINE, Column::new(left, left + step - GUTTER))
+            self.paragraphs(group, FINE_PRINT, Column::new(left, left + step - GUTTER))
         }));
         let legal = sheet
             .legal
             .iter()
-            .map(|text| self.text(text, FINE, FULL).padded(1.0 * MM, 0.0));
+            .map(|text| self.text(text, FINE_PRINT, FULL).padded(1.0 * MM, 0.0));
         Block::stack(
             [rule(FULL, HAIRLINE).padded(0.0, 2.0 * MM), columns]
                 .into_iter()
@@ -396,7 +396,7 @@ impl<'a> Layout<'a> {
                 1,
                 Column::new(LEFT, RIGHT - 35.0 * MM),
             ),
-            self.line(&count, FINE, FULL.flush_right()),
+            self.line(&count, FINE_PRINT, FULL.flush_right()),
         ])
     }
 

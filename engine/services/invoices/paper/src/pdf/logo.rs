@@ -15,12 +15,12 @@ use zune_jpeg::{
 const PNG: &[u8] = b"\x89PNG\r\n\x1a\n";
 const JPEG: &[u8] = b"\xff\xd8\xff";
 /// The maximum file size. Every PDF embeds a copy of the logo.
-const MOST_BYTES: usize = 2 << 20;
-const MOST_PIXELS: u64 = 4 << 20;
+const MAX_BYTES: usize = 2 << 20;
+const MAX_PIXELS: u64 = 4 << 20;
 
 pub(crate) fn decode_logo(bytes: &[u8]) -> Result<Image, PaperError> {
-    let image = if bytes.len() > MOST_BYTES {
-        Err(format!("has more than {} MiB", MOST_BYTES >> 20))
+    let image = if bytes.len() > MAX_BYTES {
+        Err(format!("has more than {} MiB", MAX_BYTES >> 20))
     } else if bytes.starts_with(PNG) {
         png(bytes)
     } else if bytes.starts_with(JPEG) {
@@ -39,29 +39,29 @@ fn png(bytes: &[u8]) -> Result<Image, String> {
     let size = number(16)
         .zip(number(20))
         .filter(|_| &bytes[12..16] == b"IHDR");
-    let (width, height) = size.ok_or_else(|| damaged("it has no header"))?;
+    let (width, height) = size.ok_or_else(|| corrupt("it has no header"))?;
     check_size(width, height)?;
-    Image::from_png(bytes.to_vec().into(), false).map_err(damaged)
+    Image::from_png(bytes.to_vec().into(), false).map_err(corrupt)
 }
 
 fn jpeg(bytes: &[u8]) -> Result<Image, String> {
     let options = DecoderOptions::default().set_strict_mode(true);
     let mut decoder = JpegDecoder::new_with_options(ZCursor::new(bytes), options);
-    decoder.decode_headers().map_err(damaged)?;
-    let info = decoder.info().ok_or_else(|| damaged("it has no header"))?;
+    decoder.decode_headers().map_err(corrupt)?;
+    let info = decoder.info().ok_or_else(|| corrupt("it has no header"))?;
     check_size(info.width.into(), info.height.into())?;
     if info.components == 4 {
         return Err("has CMYK colours: save it with RGB colours".to_owned());
     }
     // Krilla embeds a JPEG without decoding it, so it would not detect corrupt pixel data.
-    decoder.decode().map_err(damaged)?;
-    Image::from_jpeg(bytes.to_vec().into(), false).map_err(damaged)
+    decoder.decode().map_err(corrupt)?;
+    Image::from_jpeg(bytes.to_vec().into(), false).map_err(corrupt)
 }
 
 fn check_size(width: u32, height: u32) -> Result<(), String> {
     match u64::from(width) * u64::from(height) {
-        0 => Err(damaged("it has no pixels")),
-        1..=MOST_PIXELS => Ok(()),
+        0 => Err(corrupt("it has no pixels")),
+        1..=MAX_PIXELS => Ok(()),
         _ => Err(format!(
             "has too many pixels ({width} × {height}): the limit is 4 million, and 1200 × 400 print well"
         )),
@@ -77,11 +77,11 @@ fn proof(image: Image) -> Result<Image, String> {
     pdf.start_page().surface().draw_image(image.clone(), size);
     match pdf.finish() {
         Ok(_) => Ok(image),
-        Err(KrillaError::Image(_, _, reason)) => Err(damaged(reason)),
+        Err(KrillaError::Image(_, _, reason)) => Err(corrupt(reason)),
         Err(error) => Err(format!("does not fit into PDF/A: {error}")),
     }
 }
 
-fn damaged(reason: impl ToString) -> String {
+fn corrupt(reason: impl ToString) -> String {
     format!("is corrupt: {}", reason.to_string().trim())
 }

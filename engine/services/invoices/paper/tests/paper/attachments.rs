@@ -47,10 +47,13 @@ fn with_tree(root: &str) -> Vec<u8> {
 
 #[test]
 fn all_public_samples_give_their_xml() {
-    let Some(folder) = holdfast_fixtures::public("factur-x/pdf") else {
+    let Some(directory) = holdfast_fixtures::public("factur-x/pdf") else {
         return;
     };
-    let files: Vec<_> = fs::read_dir(folder).expect("a folder").flatten().collect();
+    let files: Vec<_> = fs::read_dir(directory)
+        .expect("a folder")
+        .flatten()
+        .collect();
     assert_eq!(files.len(), 8);
     for file in files {
         let bytes = fs::read(file.path()).expect("a file");
@@ -114,7 +117,8 @@ fn each_failure_has_its_own_error() {
     ));
     assert!(attachment(&with_tree(&"[".repeat(100_000))).is_err());
 
-    let find = |bytes: &[u8], word: &[u8]| bytes.windows(word.len()).position(|one| one == word);
+    let find =
+        |bytes: &[u8], word: &[u8]| bytes.windows(word.len()).position(|window| window == word);
     let start = find(&bytes, b"/Params").expect("the attachment");
     let end = start + find(&bytes[start..], b"\nendstream").expect("its end");
     bytes[end - 10] ^= 1;
@@ -146,7 +150,7 @@ proptest! {
     })]
 
     #[test]
-    fn damage_never_panics(
+    fn corruption_never_panics(
         original: Index,
         changes in vec((any::<Index>(), prop_oneof![any::<u8>(), b'0'..=b'9']), 1..40),
         cut: Option<Index>,
@@ -164,10 +168,10 @@ proptest! {
 
 #[test]
 fn the_profile_minimum_shows_its_vat_and_the_amount_due() {
-    let Some(folder) = holdfast_fixtures::public("factur-x/pdf") else {
+    let Some(directory) = holdfast_fixtures::public("factur-x/pdf") else {
         return;
     };
-    let bytes = fs::read(folder.join("Facture_FR_MINIMUM.pdf")).expect("a file");
+    let bytes = fs::read(directory.join("Facture_FR_MINIMUM.pdf")).expect("a file");
     let document = holdfast_invoice::read(&attachment(&bytes).expect("XML")).expect("a document");
     let text = holdfast_paper::text(&document);
     for (label, amount) in [("VAT", "46.25"), ("Amount due", "470.15")] {

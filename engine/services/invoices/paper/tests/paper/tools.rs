@@ -8,9 +8,9 @@ pub struct Scratch(TempDir);
 
 impl Scratch {
     pub fn with(pdf: &[u8]) -> Scratch {
-        let folder = TempDir::new().expect("a folder");
-        fs::write(folder.path().join("in.pdf"), pdf).expect("the PDF is written");
-        Scratch(folder)
+        let directory = TempDir::new().expect("a folder");
+        fs::write(directory.path().join("in.pdf"), pdf).expect("the PDF is written");
+        Scratch(directory)
     }
 
     /// Runs a command in the folder and returns its output, or skips the test if the program is missing.

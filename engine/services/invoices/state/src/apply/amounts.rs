@@ -52,9 +52,9 @@ impl ApplyContext<'_, '_> {
             unsettled(summary),
         ];
 
-        let payments = store::payments(self.tables(), invoice.place)?;
+        let payments = store::payments(self.tables(), invoice.row_id)?;
         amounts.extend(payments.iter().map(|payment| payment.amount));
-        for line in store::document(self.tables(), invoice.place)?.lines {
+        for line in store::document(self.tables(), invoice.row_id)?.lines {
             let entered = line.gross.map(|gross| (gross.amount, gross.price));
             let (amount, price) = entered.unwrap_or((line.amount, line.price));
             amounts.push(amount);

@@ -166,7 +166,7 @@ impl Participant for Invoices {
             if unsettled(summary) == 0 {
                 return Err(conflict(format!("{name} has no outstanding amount")));
             }
-            amounts.insert(invoice.place, unsettled(summary));
+            amounts.insert(invoice.row_id, unsettled(summary));
         }
         Ok(amounts.values().sum())
     }
@@ -214,11 +214,11 @@ impl Participant for Invoices {
         let sql = "SELECT place, body FROM invoices_payments ORDER BY rowid DESC LIMIT ?1";
         let read = |row: &holdfast_tables::Row<'_>| Ok((row.get(0)?, store::column(row, 1)?));
         let payments: Vec<(i64, Payment)> = tables.all(sql, [RECENT_PAYMENTS], read)?;
-        for (place, payment) in payments {
+        for (row_id, payment) in payments {
             let is_near = (payment.date.number() - line.date.number()).abs() <= DAYS_AROUND;
             if is_near
                 && is_by_hand(&payment, payment.amount)
-                && let Some(invoice) = store::at(tables, place)?
+                && let Some(invoice) = store::at(tables, row_id)?
                 && conversion::money_of(tables, &invoice.summary, &payment)?
                     == (line.amount, currency)
             {

@@ -16,7 +16,7 @@ use serde_json::{Map, Value};
 /// The maximum number of webhooks. Each event creates one task per webhook.
 pub(super) const MAX_WEBHOOKS: usize = 20;
 
-fn whole<R: Record>(members: &Map<String, Value>) -> Applied<R> {
+fn parse_record<R: Record>(members: &Map<String, Value>) -> Applied<R> {
     let record = R::deserialize(members).map_err(|error| invalid(error.to_string()))?;
     record.lack().map_or(Ok(record), |lack| Err(invalid(lack)))
 }
@@ -44,20 +44,20 @@ impl ApplyContext<'_, '_> {
                 .is_none_or(|text| !text.chars().all(is_blank))
         });
         let tax = match kind {
-            Seller::KIND => whole::<SellerRecord>(&all)?.base.tax,
+            Seller::KIND => parse_record::<SellerRecord>(&all)?.base.tax,
             Customer::KIND => {
-                let customer = whole::<CustomerRecord>(&all)?.base;
+                let customer = parse_record::<CustomerRecord>(&all)?.base;
                 if self.is_upgraded {
                     let old_iban = old_iban.as_ref().and_then(Value::as_str);
                     index_payer(self.change, old_iban, &customer)?;
                 }
                 customer.tax
             }
-            Product::KIND => whole::<Product>(&all)?.tax,
-            TaxRate::KIND => whole::<RateRecord>(&all).map(|_| None)?,
-            ExchangeRate::KIND => whole::<ExchangeRate>(&all).map(|_| None)?,
+            Product::KIND => parse_record::<Product>(&all)?.tax,
+            TaxRate::KIND => parse_record::<RateRecord>(&all).map(|_| None)?,
+            ExchangeRate::KIND => parse_record::<ExchangeRate>(&all).map(|_| None)?,
             Series::KIND => {
-                let series = whole::<Series>(&all)?;
+                let series = parse_record::<Series>(&all)?;
                 if let Some(new) = series.first.filter(|new| Some(u64::from(*new)) != first) {
                     self.jump(&series, new)?;
                 }
@@ -71,7 +71,7 @@ impl ApplyContext<'_, '_> {
                     "at most {MAX_WEBHOOKS} webhooks are allowed"
                 )));
             }
-            _ => whole::<Webhook>(&all).map(|_| None)?,
+            _ => parse_record::<Webhook>(&all).map(|_| None)?,
         };
         tax.map(|tax| self.tax(&tax, "tax", self.today, Default::default()))
             .transpose()?;

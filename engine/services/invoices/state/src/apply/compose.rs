@@ -17,7 +17,7 @@ use std::cell::RefCell;
 
 const DUE_DAYS: u32 = 30;
 /// The unit code for countable items.
-pub(super) const PIECES: &str = "C62";
+pub(super) const COUNT_UNIT: &str = "C62";
 
 /// The settings that apply to all lines of a document.
 struct Setting<'a> {
@@ -39,7 +39,7 @@ pub(super) fn is_blank(letter: char) -> bool {
 }
 
 /// Returns the trimmed text, or `None` if it is blank.
-pub(super) fn said(text: &Option<String>) -> Option<String> {
+pub(super) fn non_blank(text: &Option<String>) -> Option<String> {
     text.as_deref()
         .map(|text| text.trim_matches(is_blank))
         .filter(|text| !text.is_empty())
@@ -108,7 +108,7 @@ impl ApplyContext<'_, '_> {
         let crosses_a_border = computed
             .taxes
             .iter()
-            .any(|one| one.tax.category == Category::IntraCommunity);
+            .any(|total| total.tax.category == Category::IntraCommunity);
         let document = Document {
             kind: Kind::Invoice,
             number: None,
@@ -116,8 +116,8 @@ impl ApplyContext<'_, '_> {
             due_date: Some(draft.due_date.unwrap_or(issue_date.plus(due_days.into()))),
             currency: setting.currency,
             language: setting.language,
-            buyer_reference: said(&draft.buyer_reference).or(customer.buyer_reference),
-            order_reference: said(&draft.order_reference),
+            buyer_reference: non_blank(&draft.buyer_reference).or(customer.buyer_reference),
+            order_reference: non_blank(&draft.order_reference),
             preceding: None,
             foreign: None,
             delivery_date,
@@ -128,7 +128,7 @@ impl ApplyContext<'_, '_> {
             period: draft.period,
             notes: [&draft.note, &seller.note]
                 .into_iter()
-                .filter_map(said)
+                .filter_map(non_blank)
                 .collect(),
             payment: Payment {
                 terms: seller.terms.clone(),
@@ -200,7 +200,11 @@ impl ApplyContext<'_, '_> {
     }
 
     fn item(&self, path: &str, line: &DraftLine, setting: &Setting<'_>) -> Applied<Item> {
-        let (id, name, currency) = (said(&line.product), said(&line.name), setting.currency);
+        let (id, name, currency) = (
+            non_blank(&line.product),
+            non_blank(&line.name),
+            setting.currency,
+        );
         let product = id
             .as_ref()
             .map(|id| store::record::<Product>(self.tables(), id));
@@ -214,7 +218,7 @@ impl ApplyContext<'_, '_> {
         };
         let (name, description) = match (
             name.or(product.name),
-            said(&line.description).or(product.description),
+            non_blank(&line.description).or(product.description),
         ) {
             (Some(name), description) => (name, description),
             (None, Some(description)) => (description, None),
@@ -251,9 +255,9 @@ impl ApplyContext<'_, '_> {
                 description,
                 product: id,
                 quantity: line.quantity.unwrap_or(Number::ONE),
-                unit: said(&line.unit)
+                unit: non_blank(&line.unit)
                     .or(product.unit)
-                    .unwrap_or_else(|| PIECES.to_owned()),
+                    .unwrap_or_else(|| COUNT_UNIT.to_owned()),
                 price,
                 period: line.period,
                 tax,
@@ -271,23 +275,23 @@ impl ApplyContext<'_, '_> {
     ) -> Applied<Vec<Reduction>> {
         let mut reductions = Vec::new();
         for (member, all) in ["discounts", "charges"].into_iter().zip(both) {
-            for (at, one) in all.iter().enumerate() {
+            for (at, adjustment) in all.iter().enumerate() {
                 let path = |name: &str| format!("{path}{member}[{at}].{name}");
-                let size = match one.amount {
+                let size = match adjustment.amount {
                     Some(amount) => Size::Amount(
                         Money::Major(amount.trimmed())
                             .minor(setting.currency, &path("amount"))
                             .map_err(invalid)?,
                     ),
-                    None => Size::Percent(one.percent.unwrap_or_default()),
+                    None => Size::Percent(adjustment.percent.unwrap_or_default()),
                 };
-                let tax = one
+                let tax = adjustment
                     .tax
                     .as_ref()
                     .map(|rate| self.use_rate(rate, &path("tax"), setting.day, setting));
                 reductions.push(Reduction {
                     is_charge: member == "charges",
-                    reason: said(&one.reason),
+                    reason: non_blank(&adjustment.reason),
                     size,
                     tax: tax.transpose()?,
                 });
@@ -334,7 +338,8 @@ impl ApplyContext<'_, '_> {
             None => store::record(self.tables(), &name.to_lowercase())?,
         };
         let unnamed = || {
-            let base = unnamed_rate(name).map_err(|why| invalid(format!("`{field}`: {why}")))?;
+            let base =
+                unnamed_rate(name).map_err(|reason| invalid(format!("`{field}`: {reason}")))?;
             Ok(RateRecord {
                 base,
                 ..RateRecord::default()

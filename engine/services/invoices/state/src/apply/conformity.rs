@@ -35,7 +35,7 @@ pub(super) fn fault(document: &Document) -> Option<String> {
 
 /// Returns the first rule for VAT that a document violates.
 pub fn tax_error(document: &Document) -> Option<String> {
-    let mut taxes = document.taxes.iter().map(|one| &one.tax);
+    let mut taxes = document.taxes.iter().map(|total| &total.tax);
     taxes.find_map(|tax| of_rate(tax).or_else(|| of_category(document, tax.category)))
 }
 
@@ -46,7 +46,7 @@ pub fn missing_field(document: &FullDocument, profile: Profile) -> Option<String
     let is_domestic = seller.address.country == "DE" && buyer.address.country == "DE";
     // Peppol includes the rules of XRechnung for invoices within Germany.
     let is_german = profile == Profile::XRechnung || is_peppol && is_domestic;
-    let lacks_place = |address: &Address| address.city.is_none() || address.postcode.is_none();
+    let lacks_locality = |address: &Address| address.city.is_none() || address.postcode.is_none();
     let has_reference = document.buyer_reference.is_some();
 
     let rules = [
@@ -86,17 +86,21 @@ pub fn missing_field(document: &FullDocument, profile: Profile) -> Option<String
             "the seller's email address",
         ),
         (
-            is_german && lacks_place(&seller.address),
+            is_german && lacks_locality(&seller.address),
             "`seller.city`: BR-DE-3, BR-DE-4",
             "the seller's city and postcode",
         ),
         (
-            is_german && lacks_place(&buyer.address),
+            is_german && lacks_locality(&buyer.address),
             "`customer.city`: BR-DE-8, BR-DE-9",
             "the customer's city and postcode",
         ),
         (
-            is_german && document.delivery_address.as_ref().is_some_and(lacks_place),
+            is_german
+                && document
+                    .delivery_address
+                    .as_ref()
+                    .is_some_and(lacks_locality),
             "`delivery_address`: BR-DE-10, BR-DE-11",
             "its city and postcode",
         ),

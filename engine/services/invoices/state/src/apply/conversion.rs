@@ -173,7 +173,7 @@ impl ApplyContext<'_, '_> {
         money: (i64, Currency),
         settles: Option<i64>,
     ) -> Applied<bool> {
-        let mut payments = store::payments(self.tables(), invoice.place)?.into_iter();
+        let mut payments = store::payments(self.tables(), invoice.row_id)?.into_iter();
         let Some(known) = payments.find(|known| Some(&known.id) == request.id.as_ref()) else {
             return Ok(false);
         };
@@ -315,7 +315,7 @@ impl ApplyContext<'_, '_> {
             entry.postings.retain(|_, amount| *amount != 0);
             if !entry.postings.is_empty() {
                 let id = format!("invoice:{}:{version}:{code}", invoice.summary.id);
-                self.add_task(invoice.place, id, Work::Entry(entry))?;
+                self.add_task(invoice.row_id, id, Work::Entry(entry))?;
             }
         }
 
@@ -382,7 +382,7 @@ impl ApplyContext<'_, '_> {
             }
             let invoice = store::find(self.tables(), item)?;
             only_standing(&invoice.summary)?;
-            if invoices.iter().all(|known| known.place != invoice.place) {
+            if invoices.iter().all(|known| known.row_id != invoice.row_id) {
                 invoices.push(invoice);
             }
         }

@@ -2,7 +2,7 @@
 
 use super::{
     ApplyContext,
-    compose::{PIECES, said},
+    compose::{COUNT_UNIT, non_blank},
     drafts::draft_summary,
     entries::Cause,
     payments::only_standing,
@@ -37,7 +37,7 @@ impl ApplyContext<'_, '_> {
             self.send(&mut note, Vec::new())?;
         }
         Ok(Outcome {
-            place: note.place,
+            place: note.row_id,
             done: 1,
         })
     }
@@ -51,7 +51,7 @@ impl ApplyContext<'_, '_> {
         let mut invoice = store::find(self.tables(), &request.invoice)?;
         only_standing(&invoice.summary)?;
         self.check_unambiguous(&invoice, request.amount)?;
-        let original = store::full_document(self.tables(), invoice.place)?;
+        let original = store::full_document(self.tables(), invoice.row_id)?;
         let left = self.left_to_credit(&invoice, &original)?;
         let mut items: Vec<Item> = lines
             .iter()
@@ -95,7 +95,7 @@ impl ApplyContext<'_, '_> {
             EventKind::Credited,
             Some(name),
             Some(cause),
-            |it| it.credited += document.totals.payable,
+            |summary| summary.credited += document.totals.payable,
         )?;
         Ok(note)
     }
@@ -113,7 +113,7 @@ impl ApplyContext<'_, '_> {
             .iter()
             .filter(|_| !planted!(self.mutant, CreditsForgotten))
         {
-            for credited in store::document(self.tables(), note.place)?.taxes {
+            for credited in store::document(self.tables(), note.row_id)?.taxes {
                 if let Some(rate) = left
                     .iter_mut()
                     .find(|rate| rate.tax.key() == credited.tax.key())
@@ -162,7 +162,7 @@ impl ApplyContext<'_, '_> {
                 number,
                 issue_date: Some(issued),
             }),
-            notes: said(&request.reason).into_iter().collect(),
+            notes: non_blank(&request.reason).into_iter().collect(),
             payment: Payment::default(),
             lines: amounts.lines,
             adjustments: amounts.adjustments,
@@ -213,13 +213,13 @@ fn amounts(
             || left.iter().map(gross).collect(),
             |amount| allocate(amount, &weights),
         );
-        let name = said(&request.reason)
+        let name = non_blank(&request.reason)
             .or(original.number.clone())
             .unwrap_or_default();
         let item = |(rate, part): (&TaxTotal, i64)| {
             let (name, unit, price, tax) = (
                 name.clone(),
-                PIECES.to_owned(),
+                COUNT_UNIT.to_owned(),
                 currency.major(part),
                 rate.tax.clone(),
             );

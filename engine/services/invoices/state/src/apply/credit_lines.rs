@@ -2,7 +2,7 @@
 
 use super::{
     ApplyContext,
-    compose::{PIECES, said},
+    compose::{COUNT_UNIT, non_blank},
 };
 use crate::{
     command::{Applied, invalid},
@@ -31,14 +31,14 @@ pub(super) fn position(
     request: &CreditLine,
 ) -> Applied<Option<usize>> {
     let lines = &original.lines;
-    if let Some(place) = request.line {
-        let index = (place as usize).checked_sub(1);
+    if let Some(number) = request.line {
+        let index = (number as usize).checked_sub(1);
         return index
             .filter(|index| *index < lines.len())
             .map(Some)
             .ok_or_else(|| invalid(format!("`{path}line` must be from 1 to {}", lines.len())));
     }
-    let name = said(&request.name).map(|name| name.to_lowercase());
+    let name = non_blank(&request.name).map(|name| name.to_lowercase());
     let mut found = lines
         .iter()
         .enumerate()
@@ -53,7 +53,7 @@ pub(super) fn position(
         (None, _) if request.product.is_some() => {
             Err(invalid(format!("`{path}product` is not on the invoice")))
         }
-        (one, _) => Ok(one.map(|(index, _)| index)),
+        (only, _) => Ok(only.map(|(index, _)| index)),
     }
 }
 
@@ -66,10 +66,10 @@ fn shares(original: &Document, line: &Line, quantity: Number) -> Option<Vec<Redu
         .filter(|other| at_rate(&other.tax))
         .map(as_given)
         .sum();
-    let share = |one: &Adjustment, part: i64, whole: i64| {
+    let share = |adjustment: &Adjustment, part: i64, whole: i64| {
         let amount = original
             .currency
-            .major(one.gross.unwrap_or(one.amount))
+            .major(adjustment.gross.unwrap_or(adjustment.amount))
             .share(part, whole, 10)?;
         let amount = original.currency.round(Number(
             amount
@@ -78,8 +78,8 @@ fn shares(original: &Document, line: &Line, quantity: Number) -> Option<Vec<Redu
                 .checked_div(line.quantity.0)?,
         ))?;
         Some(Reduction {
-            is_charge: one.is_charge,
-            reason: one.reason.clone(),
+            is_charge: adjustment.is_charge,
+            reason: adjustment.reason.clone(),
             size: Size::Amount(amount),
             tax: None,
         })
@@ -87,9 +87,12 @@ fn shares(original: &Document, line: &Line, quantity: Number) -> Option<Vec<Redu
     let discounts = original
         .adjustments
         .iter()
-        .filter(|one| !one.is_charge && one.tax.as_ref().is_some_and(at_rate));
-    let own = line.adjustments.iter().map(|one| share(one, 1, 1));
-    own.chain(discounts.map(|one| share(one, as_given(line), all_lines)))
+        .filter(|adjustment| !adjustment.is_charge && adjustment.tax.as_ref().is_some_and(at_rate));
+    let own = line
+        .adjustments
+        .iter()
+        .map(|adjustment| share(adjustment, 1, 1));
+    own.chain(discounts.map(|adjustment| share(adjustment, as_given(line), all_lines)))
         .collect()
 }
 
@@ -150,7 +153,7 @@ impl ApplyContext<'_, '_> {
 
     /// Builds a line that is not on the invoice, such as an allowance for a delay.
     fn other_item(&self, original: &Document, path: &str, request: &CreditLine) -> Applied<Item> {
-        let (Some(name), Some(price)) = (said(&request.name), request.price) else {
+        let (Some(name), Some(price)) = (non_blank(&request.name), request.price) else {
             return Err(invalid(format!(
                 "`{path}line` must identify a line of the invoice. Any other item needs a `name` and a `price`"
             )));
@@ -171,7 +174,10 @@ impl ApplyContext<'_, '_> {
                 )));
             }
         };
-        let (quantity, unit) = (request.quantity.unwrap_or(Number::ONE), PIECES.to_owned());
+        let (quantity, unit) = (
+            request.quantity.unwrap_or(Number::ONE),
+            COUNT_UNIT.to_owned(),
+        );
         Ok(Item {
             line: Line {
                 name,

@@ -61,7 +61,10 @@ impl ApplyContext<'_, '_> {
             .tables()
             .first(sql, [id], |row| Ok((row.get(0)?, row.get::<_, i64>(1)?)))?
         {
-            Some((place, known)) if known == request => Ok(Some(Outcome { place, done: 0 })),
+            Some((row_id, known)) if known == request => Ok(Some(Outcome {
+                place: row_id,
+                done: 0,
+            })),
             Some(_) => Err(conflict(format!(
                 "`id`: `{}` was already used by a different request",
                 id.unwrap_or_default()
@@ -84,7 +87,7 @@ impl ApplyContext<'_, '_> {
             self.record(&mut invoice, EventKind::Drafted, None, None, |_| ())?;
         }
         Ok(Outcome {
-            place: invoice.place,
+            place: invoice.row_id,
             done: 1,
         })
     }
@@ -129,7 +132,7 @@ impl ApplyContext<'_, '_> {
             "DELETE FROM invoices_documents WHERE place = ?1",
             "DELETE FROM invoices_words WHERE place = ?1",
         ] {
-            self.change.execute(sql, [invoice.place])?;
+            self.change.execute(sql, [invoice.row_id])?;
         }
         Ok(())
     }
@@ -146,10 +149,10 @@ impl ApplyContext<'_, '_> {
 
     /// Finalises a draft using the current records. Does nothing if the invoice is already finalised.
     pub(super) fn finalize(&mut self, invoice: &mut Placed) -> Applied {
-        let Some(draft) = store::draft(self.tables(), invoice.place)? else {
+        let Some(draft) = store::draft(self.tables(), invoice.row_id)? else {
             if planted!(self.mutant, FinalizedAgain) {
                 let number =
-                    self.next_number(&store::document(self.tables(), invoice.place)?, None)?;
+                    self.next_number(&store::document(self.tables(), invoice.row_id)?, None)?;
                 self.take(&number)?;
                 invoice.summary.number = Some(number.text);
                 self.save(invoice)?;
@@ -173,7 +176,7 @@ impl ApplyContext<'_, '_> {
         document: &FullDocument,
         series: Option<&str>,
     ) -> Applied<NextNumber> {
-        self.check_brake()?;
+        self.check_not_paused()?;
         self.plausible("issue_date", document.issue_date, 366)?;
         // Where there is no VAT, an invoice need not be an e-invoice unless the customer requires one.
         let has_no_vat = sales_tax_name(&document.seller.address.country).is_some();
@@ -262,30 +265,36 @@ impl ApplyContext<'_, '_> {
         invoice.summary.number = document.number.clone();
         if document.kind == Kind::CreditNote {
             self.write_document(invoice, None, &document)?;
-            return self.record(invoice, EventKind::Issued, None, None, |it| {
-                it.status = Status::Issued
+            return self.record(invoice, EventKind::Issued, None, None, |summary| {
+                summary.status = Status::Issued
             });
         }
         document.document.payment.reference = document.number.clone();
         self.write_document(invoice, None, &document)?;
         let cause = Cause::sale(&document, 1, format!("Invoice {}", number.text));
-        self.record(invoice, EventKind::Finalized, None, Some(cause), |it| {
-            (it.status, it.payable) = (Status::Open, document.totals.payable);
-        })?;
+        self.record(
+            invoice,
+            EventKind::Finalized,
+            None,
+            Some(cause),
+            |summary| {
+                (summary.status, summary.payable) = (Status::Open, document.totals.payable);
+            },
+        )?;
         self.apply_automatic_credit(invoice)
     }
 
     /// Inserts the rows of a new invoice. The caller must then write its document and summary.
     pub(super) fn insert(&self, summary: Summary, request: i64) -> Result<Placed, SqlError> {
         let sql = "INSERT INTO invoices (id, customer, corrects, status, open, summary) VALUES (?1, ?2, ?3, 'draft', 0, '')";
-        let place = self
+        let row_id = self
             .change
             .insert(sql, params![summary.id, summary.customer, summary.corrects])?;
         self.change.execute(
             "INSERT INTO invoices_documents (place, request, document) VALUES (?1, ?2, '')",
-            [place, request],
+            [row_id, request],
         )?;
-        Ok(Placed { place, summary })
+        Ok(Placed { row_id, summary })
     }
 
     fn write_document(
@@ -298,27 +307,32 @@ impl ApplyContext<'_, '_> {
             "UPDATE invoices_documents SET logo = ?2, draft = ?3, document = ?4 WHERE place = ?1";
         self.change.execute(
             sql,
-            params![invoice.place, self.logo()?, draft.map(json), json(document)],
+            params![
+                invoice.row_id,
+                self.logo()?,
+                draft.map(json),
+                json(document)
+            ],
         )?;
-        let it = &invoice.summary;
+        let summary = &invoice.summary;
         let references = [
-            &it.number,
+            &summary.number,
             &document.order_reference,
             &document.buyer_reference,
-            &it.subscription,
+            &summary.subscription,
         ];
-        let words =
-            references
-                .into_iter()
-                .flatten()
-                .chain([&it.id, &it.customer, &it.customer_name]);
+        let words = references.into_iter().flatten().chain([
+            &summary.id,
+            &summary.customer,
+            &summary.customer_name,
+        ]);
         let words = words
             .map(|word| store::folded(word))
             .collect::<Vec<_>>()
             .join("\n");
         let sql = "INSERT OR REPLACE INTO invoices_words (place, words) VALUES (?1, ?2)";
         self.change
-            .execute(sql, params![invoice.place, words])
+            .execute(sql, params![invoice.row_id, words])
             .map(drop)
     }
 }

@@ -46,7 +46,7 @@ impl ApplyContext<'_, '_> {
 
     pub(super) fn mail(&mut self, invoice: &Placed, mail: Mail) -> Result<(), SqlError> {
         let id = self.new_id("mail");
-        self.add_task(invoice.place, id, Work::Mail(mail))
+        self.add_task(invoice.row_id, id, Work::Mail(mail))
     }
 
     /// Marks an invoice as sent by other means. A draft is finalised first.
@@ -60,26 +60,26 @@ impl ApplyContext<'_, '_> {
 
     pub(super) fn sent(&mut self, invoice: &mut Placed, to: &[String]) -> Result<(), SqlError> {
         let (today, detail) = (self.today, (!to.is_empty()).then(|| to.join(", ")));
-        self.record(invoice, EventKind::Sent, detail, None, |it| {
-            it.sent_on.get_or_insert(today);
-            it.sent_to = to.to_vec();
+        self.record(invoice, EventKind::Sent, detail, None, |summary| {
+            summary.sent_on.get_or_insert(today);
+            summary.sent_to = to.to_vec();
         })
     }
 
     /// Emails the next reminder now.
     pub(super) fn remind(&mut self, invoice: &mut Placed) -> Applied {
-        let it = &invoice.summary;
-        if it.status != Status::Overdue {
+        let summary = &invoice.summary;
+        if summary.status != Status::Overdue {
             return Err(conflict(format!(
                 "{} is {}, not overdue",
-                it.name(),
-                word(&it.status)
+                summary.name(),
+                word(&summary.status)
             )));
         }
         self.check_sender()?;
-        let to = match it.sent_to.is_empty() {
-            true => vec![self.mail_address(&it.customer)?],
-            false => it.sent_to.clone(),
+        let to = match summary.sent_to.is_empty() {
+            true => vec![self.mail_address(&summary.customer)?],
+            false => summary.sent_to.clone(),
         };
         Ok(self.mail_reminder(invoice, to)?)
     }
@@ -91,8 +91,8 @@ impl ApplyContext<'_, '_> {
             EventKind::Reminded,
             Some(to.join(", ")),
             None,
-            |it| {
-                (it.reminders, it.reminded_on) = (number, Some(today));
+            |summary| {
+                (summary.reminders, summary.reminded_on) = (number, Some(today));
             },
         )?;
         self.mail(
@@ -106,15 +106,21 @@ impl ApplyContext<'_, '_> {
 
     /// Returns the date on which an invoice becomes overdue or gets its next reminder. Only emailed invoices get
     /// reminders, and the intervals between them are preserved if one is late.
-    pub(super) fn next_day(&self, it: &Summary) -> Option<Date> {
-        let due = it.due_date.filter(|_| it.open > 0)?;
-        if it.status != Status::Overdue {
+    pub(super) fn next_day(&self, summary: &Summary) -> Option<Date> {
+        let due = summary.due_date.filter(|_| summary.open > 0)?;
+        if summary.status != Status::Overdue {
             return Some(due.plus(1));
         }
-        let (days, done) = (self.seller.reminder_days(), it.reminders as usize);
+        let (days, done) = (self.seller.reminder_days(), summary.reminders as usize);
         let gap = days.get(done)? - done.checked_sub(1).map_or(0, |last| days[last]);
-        let sent = it.sent_on.filter(|_| !it.sent_to.is_empty())?;
-        Some(it.reminded_on.unwrap_or(sent).max(due).plus(gap.into()))
+        let sent = summary.sent_on.filter(|_| !summary.sent_to.is_empty())?;
+        Some(
+            summary
+                .reminded_on
+                .unwrap_or(sent)
+                .max(due)
+                .plus(gap.into()),
+        )
     }
 
     /// Makes the scheduler re-evaluate all overdue invoices after the reminder schedule has changed.
@@ -134,11 +140,11 @@ impl ApplyContext<'_, '_> {
             .tables()
             .all(sql, [self.today.number(), AT_ONCE], store::placed)?;
         for invoice in &mut due {
-            let it = &invoice.summary;
-            match self.next_day(it).filter(|day| *day <= self.today) {
+            let summary = &invoice.summary;
+            match self.next_day(summary).filter(|day| *day <= self.today) {
                 None => self.save(invoice)?,
-                Some(_) if it.status == Status::Overdue => {
-                    let to = it.sent_to.clone();
+                Some(_) if summary.status == Status::Overdue => {
+                    let to = summary.sent_to.clone();
                     self.mail_reminder(invoice, to)?;
                 }
                 Some(_) => self.record(invoice, EventKind::Overdue, None, None, |_| ())?,

@@ -118,10 +118,10 @@ impl Cause {
 
     /// Builds the entry for a change to an invoice, or returns `None` if all amounts are 0.
     pub fn entry(self, before: &Summary, after: &Summary) -> Option<Entry> {
-        let changes = Account::ALL.map(|one| {
+        let changes = Account::ALL.map(|candidate| {
             (
-                account(one, after.currency),
-                one.share(after) - one.share(before),
+                account(candidate, after.currency),
+                candidate.share(after) - candidate.share(before),
             )
         });
         let mut postings = BTreeMap::new();

@@ -12,21 +12,21 @@ use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 
 /// Computes the outstanding and overpaid amounts, and the resulting status as of `today`.
-fn derive(it: &mut Summary, today: Date) {
-    let owed = it.payable - it.paid + it.refunded - it.credited;
+fn derive(summary: &mut Summary, today: Date) {
+    let owed = summary.payable - summary.paid + summary.refunded - summary.credited;
     // A payment received after a write-off reduces the loss.
-    it.written_off = it.written_off.min(owed.max(0));
-    (it.open, it.overpaid) = (owed.max(0) - it.written_off, (-owed).max(0));
-    it.status = match it.status {
+    summary.written_off = summary.written_off.min(owed.max(0));
+    (summary.open, summary.overpaid) = (owed.max(0) - summary.written_off, (-owed).max(0));
+    summary.status = match summary.status {
         fixed @ (Status::Draft | Status::Void | Status::Issued) => fixed,
-        _ if it.open > 0 && it.due_date.is_some_and(|due| due < today) => Status::Overdue,
+        _ if summary.open > 0 && summary.due_date.is_some_and(|due| due < today) => Status::Overdue,
         // A node with a slow clock must not revert the overdue status.
-        Status::Overdue if it.open > 0 => Status::Overdue,
-        _ if it.open > 0 && it.paid > it.refunded => Status::PartlyPaid,
-        _ if it.open > 0 && it.sent_on.is_some() => Status::Sent,
-        _ if it.open > 0 => Status::Open,
-        _ if it.written_off > 0 => Status::Uncollectible,
-        _ if it.credited > 0 && it.credited >= it.payable => Status::Credited,
+        Status::Overdue if summary.open > 0 => Status::Overdue,
+        _ if summary.open > 0 && summary.paid > summary.refunded => Status::PartlyPaid,
+        _ if summary.open > 0 && summary.sent_on.is_some() => Status::Sent,
+        _ if summary.open > 0 => Status::Open,
+        _ if summary.written_off > 0 => Status::Uncollectible,
+        _ if summary.credited > 0 && summary.credited >= summary.payable => Status::Credited,
         _ => Status::Paid,
     };
 }
@@ -63,7 +63,7 @@ impl ApplyContext<'_, '_> {
             Some(cause) => {
                 if let Some(entry) = cause.entry(&before, after) {
                     self.add_task(
-                        invoice.place,
+                        invoice.row_id,
                         format!("invoice:{}:{}", after.id, after.version),
                         Work::Entry(entry),
                     )?;
@@ -84,9 +84,9 @@ impl ApplyContext<'_, '_> {
         };
         self.change.execute(
             "INSERT INTO invoices_events (place, body) VALUES (?1, ?2)",
-            params![invoice.place, json(&event)],
+            params![invoice.row_id, json(&event)],
         )?;
-        let told = if planted!(self.mutant, HookBeforeChange) {
+        let payload = if planted!(self.mutant, HookBeforeChange) {
             &Summary {
                 version: after.version,
                 ..before.clone()
@@ -94,7 +94,7 @@ impl ApplyContext<'_, '_> {
         } else {
             after
         };
-        self.tell_webhooks(invoice.place, &event, told)?;
+        self.notify_webhooks(invoice.row_id, &event, payload)?;
         let is_newly_overdue = after.status == Status::Overdue && before.status != Status::Overdue;
         match is_newly_overdue && kind != EventKind::Overdue {
             true => self.record_since(after.clone(), invoice, EventKind::Overdue, None, None),
@@ -102,21 +102,21 @@ impl ApplyContext<'_, '_> {
         }
     }
 
-    fn tell_webhooks(
+    fn notify_webhooks(
         &mut self,
-        place: i64,
+        invoice_row_id: i64,
         event: &Event,
         invoice: &Summary,
     ) -> Result<(), SqlError> {
         let webhooks = store::records::<Webhook>(self.tables(), "", MAX_WEBHOOKS)?;
         for webhook in webhooks
             .into_iter()
-            .filter(|webhook| webhook.hears(event.kind))
+            .filter(|webhook| webhook.subscribes_to(event.kind))
         {
             let body = serde_json::json!({"type": event.kind, "timestamp": event.timestamp, "detail": event.detail, "data": invoice});
             let id = self.new_id("msg");
             self.add_task(
-                place,
+                invoice_row_id,
                 id,
                 Work::Webhook {
                     webhook: webhook.id,
@@ -128,7 +128,7 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Writes an invoice's summary and lookup columns.
-    pub(super) fn save(&self, Placed { place, summary }: &Placed) -> Result<(), SqlError> {
+    pub(super) fn save(&self, Placed { row_id, summary }: &Placed) -> Result<(), SqlError> {
         let sql = "UPDATE invoices SET number = ?2, number_key = ?3, customer = ?4, status = ?5, open = ?6, next_day = ?7, summary = ?8
                    WHERE place = ?1";
         let (number, next_day) = (
@@ -136,7 +136,7 @@ impl ApplyContext<'_, '_> {
             self.next_day(summary).map(Date::number),
         );
         let values = params![
-            place,
+            row_id,
             number,
             number.map(key),
             summary.customer,

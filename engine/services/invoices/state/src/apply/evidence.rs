@@ -144,7 +144,7 @@ impl ApplyContext<'_, '_> {
                 if best
                     .invoices
                     .iter()
-                    .any(|one| one.summary.currency != currency) =>
+                    .any(|candidate| candidate.summary.currency != currency) =>
             {
                 format!("the invoice is not in {currency}")
             }
@@ -233,8 +233,8 @@ impl ApplyContext<'_, '_> {
         let [name, words] = name_keys(line.name.as_deref().unwrap_or_default());
         let iban = iban_key(line.account.as_deref().unwrap_or_default());
         let sql = "SELECT DISTINCT customer FROM invoices_payers WHERE key IN (?1, ?2) LIMIT ?3";
-        let find = |one: &str, other: &str| {
-            let values = params![one, other, MAX_COMPARED as i64];
+        let find = |key: &str, other: &str| {
+            let values = params![key, other, MAX_COMPARED as i64];
             self.tables().all(sql, values, |row| row.get(0))
         };
         let exact = find(&iban, &name)?;
@@ -291,7 +291,7 @@ impl ApplyContext<'_, '_> {
             let values = params![line.amount, customer, MAX_COMPARED as i64];
             for invoice in self.tables().all(sql, values, store::placed)? {
                 let summary = &invoice.summary;
-                let is_named = named.iter().any(|other| other.place == invoice.place);
+                let is_named = named.iter().any(|other| other.row_id == invoice.row_id);
                 if !is_named && summary.currency == currency && summary.issue_date <= line.date {
                     candidates.push(Candidate {
                         invoices: vec![invoice],
@@ -326,7 +326,7 @@ mod tests {
     use super::is_date;
 
     #[test]
-    fn dates_are_told_from_invoice_numbers() {
+    fn dates_are_distinguished_from_invoice_numbers() {
         for date in ["2026-01-15", "(15.01.2026),", "1/15/26"] {
             assert!(is_date(date), "{date}");
         }

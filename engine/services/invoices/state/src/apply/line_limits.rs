@@ -80,7 +80,7 @@ fn credited_lines(
     let mut credited = vec![Credited::default(); original.lines.len()];
     for note in store::credit_notes(tables, &invoice.summary.id)? {
         let origins: Option<Vec<Origin>> = store::any_record(tables, ORIGINS, &note.summary.id)?;
-        for (index, line) in store::document(tables, note.place)?
+        for (index, line) in store::document(tables, note.row_id)?
             .lines
             .iter()
             .enumerate()
@@ -106,7 +106,7 @@ impl ApplyContext<'_, '_> {
         }
 
         let invoice = store::find(self.tables(), &request.invoice)?;
-        let original = store::document(self.tables(), invoice.place)?;
+        let original = store::document(self.tables(), invoice.row_id)?;
         let mut origins = Vec::new();
         for line in &request.lines {
             let index = position(&original, "", line)?;

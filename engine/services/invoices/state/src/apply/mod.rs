@@ -2,7 +2,6 @@
 
 mod amounts;
 mod bank;
-mod brake;
 mod catalog;
 mod compose;
 mod conformity;
@@ -18,6 +17,7 @@ mod evidence;
 mod invariants;
 mod line_limits;
 mod old_matching;
+mod pause;
 mod payments;
 mod references;
 mod settlement;
@@ -36,7 +36,7 @@ pub use settlement::{CurrencyPayment, Settlement, SettlementCommand, Settlements
 use crate::{
     Mutant,
     command::{Applied, Command, CommandError, Order, Outcome, Report, invalid},
-    course::{Bearing, Pause},
+    interlock::{Bearing, Pause},
     store::{self, Placed},
     types::Seller,
     upgrade,
@@ -74,7 +74,7 @@ impl Service for Invoices {
         if command.order.is_dated() {
             context.begin_dated()?;
         }
-        context.carry_out(command.order)
+        context.execute(command.order)
     }
 
     fn performed(
@@ -97,7 +97,7 @@ impl Service for Invoices {
         let context = ApplyContext::new(change, 0, None)?;
         context
             .bearing
-            .course
+            .billing_state
             .map_or(Ok(()), |_| context.pause(Pause::Restore))
     }
 
@@ -147,9 +147,9 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
     /// Begins a command that derives a date from the proposer's clock.
     fn begin_dated(&mut self) -> Applied {
         if self.bearing.is_clock_in_doubt {
-            self.check_brake()?;
+            self.check_not_paused()?;
         }
-        self.begin_course()?;
+        self.init_billing_state()?;
         Ok(())
     }
 
@@ -178,47 +178,49 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
         self.change.concerns(&invoice.summary.id);
         act(self, &mut invoice)?;
         Ok(Outcome {
-            place: invoice.place,
+            place: invoice.row_id,
             done: 1,
         })
     }
 
-    fn carry_out(&mut self, order: Order) -> Applied<Outcome> {
+    fn execute(&mut self, order: Order) -> Applied<Outcome> {
         let counted = |done: usize| Outcome {
             place: 0,
             done: done as u32,
         };
-        let one = |()| counted(1);
+        let counted_once = |()| counted(1);
         match order {
             Order::Put {
                 kind,
                 id,
                 members,
                 defaults,
-            } => self.put(&kind, &id, members, defaults).map(one),
-            Order::Remove { kind, id } => self.remove(&kind, &id).map(one),
-            Order::Logo(logo) => self.set_logo(logo).map(one),
+            } => self.put(&kind, &id, members, defaults).map(counted_once),
+            Order::Remove { kind, id } => self.remove(&kind, &id).map(counted_once),
+            Order::Logo(logo) => self.set_logo(logo).map(counted_once),
             Order::Create(draft) => self.create(draft),
             Order::Replace { invoice, draft } => {
-                self.with(&invoice, |context, it| context.replace(it, draft))
+                self.with(&invoice, |context, found| context.replace(found, draft))
             }
             Order::Delete { invoice } => self.with(&invoice, Self::delete),
             Order::Finalize { invoice } => self.with(&invoice, Self::finalize),
-            Order::Send { invoice, to } => self.with(&invoice, |context, it| context.send(it, to)),
+            Order::Send { invoice, to } => {
+                self.with(&invoice, |context, found| context.send(found, to))
+            }
             Order::MarkSent { invoice } => self.with(&invoice, Self::mark_sent),
             Order::Remind { invoice } => self.with(&invoice, Self::remind),
-            Order::Pay(request) => {
-                self.with(&request.invoice, |context, it| context.pay(it, &request))
-            }
-            Order::Refund(request) => {
-                self.with(&request.invoice, |context, it| context.refund(it, &request))
-            }
+            Order::Pay(request) => self.with(&request.invoice, |context, found| {
+                context.pay(found, &request)
+            }),
+            Order::Refund(request) => self.with(&request.invoice, |context, found| {
+                context.refund(found, &request)
+            }),
             Order::Credit(request) => self.credit(&request),
             Order::Void { invoice, reason } => {
-                self.with(&invoice, |context, it| context.void(it, reason))
+                self.with(&invoice, |context, found| context.void(found, reason))
             }
             Order::WriteOff { invoice, reason } => {
-                self.with(&invoice, |context, it| context.write_off(it, reason))
+                self.with(&invoice, |context, found| context.write_off(found, reason))
             }
             Order::Collect { invoice } => self.with(&invoice, Self::collect),
             Order::Collected {
@@ -226,24 +228,26 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
                 intent,
                 amount,
                 currency,
-            } => self.with(&invoice, |context, it| {
-                context.reported(it, &intent, amount, currency)
+            } => self.with(&invoice, |context, found| {
+                context.reported(found, &intent, amount, currency)
             }),
-            Order::StripeEvent(notice) => Ok(self.stripe_event(notice, None).map(one)?),
-            Order::StripeLookup(lookup) => self.stripe_lookup(lookup).map(one),
-            Order::StripeAssign { payment, invoice } => self.with(&invoice, |context, it| {
-                context.assign_stripe_payment(it, &payment)
+            Order::StripeEvent(notice) => Ok(self.stripe_event(notice, None).map(counted_once)?),
+            Order::StripeLookup(lookup) => self.stripe_lookup(lookup).map(counted_once),
+            Order::StripeAssign { payment, invoice } => self.with(&invoice, |context, found| {
+                context.assign_stripe_payment(found, &payment)
             }),
             Order::StripeDismiss { payment } => self
                 .dismiss_stripe_payments(payment.as_deref())
                 .map(counted),
             Order::ApplyCredit { invoice } => self.with(&invoice, Self::apply_credit),
-            Order::AutomaticCredit(is_on) => Ok(self.set_automatic_credit(is_on).map(one)?),
-            Order::Subscribe(request) => self.subscribe(request).map(one),
-            Order::Change(request) => self.change_lines(request).map(one),
-            Order::Cancel { id, from } => self.cancel(&id, from).map(one),
+            Order::AutomaticCredit(is_on) => {
+                Ok(self.set_automatic_credit(is_on).map(counted_once)?)
+            }
+            Order::Subscribe(request) => self.subscribe(request).map(counted_once),
+            Order::Change(request) => self.change_lines(request).map(counted_once),
+            Order::Cancel { id, from } => self.cancel(&id, from).map(counted_once),
             Order::Statement(lines) => self.import(lines).map(counted),
-            Order::Assign { line, invoices } => self.assign(&line, &invoices).map(one),
+            Order::Assign { line, invoices } => self.assign(&line, &invoices).map(counted_once),
             Order::Retry {
                 invoice: Some(invoice),
             } => self.with(&invoice, Self::retry),
@@ -252,12 +256,18 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
             )),
             Order::DropTasks { invoice } => self.with(&invoice, Self::drop_tasks),
             Order::Wake => Ok(counted(self.wake_all()?)),
-            Order::Pause => self.pause(Pause::Operator).map(one).map_err(Into::into),
-            Order::Recovered => self.pause(Pause::Restore).map(one).map_err(Into::into),
-            Order::Resume => self.resume().map(one).map_err(Into::into),
+            Order::Pause => self
+                .pause(Pause::Operator)
+                .map(counted_once)
+                .map_err(Into::into),
+            Order::Recovered => self
+                .pause(Pause::Restore)
+                .map(counted_once)
+                .map_err(Into::into),
+            Order::Resume => self.resume().map(counted_once).map_err(Into::into),
             Order::Tick => Ok(counted(self.tick()?)),
             Order::BookAgain { after } => Ok(counted(self.book_again(after)?)),
-            Order::Release => Ok(counted(self.release_held()?)),
+            Order::Release => Ok(counted(self.release_on_hold()?)),
         }
     }
 }

@@ -51,7 +51,7 @@ impl ApplyContext<'_, '_> {
             let verdict = match amount {
                 Some(..0) => Err((returned, "money went out, and it names an invoice that was paid: `assign` records it as a refund".to_owned())),
                 Some(amount) => self
-                    .judge(&line, amount, currency)?
+                    .match_line(&line, amount, currency)?
                     .map(|invoices| (invoices, amount)),
                 None => Err((Vec::new(), format!("its amount is none in {currency}"))),
             };
@@ -61,7 +61,7 @@ impl ApplyContext<'_, '_> {
                     line.invoices = likely
                         .iter()
                         .take(MAX_SUGGESTED)
-                        .map(|one| one.summary.name().to_owned())
+                        .map(|candidate| candidate.summary.name().to_owned())
                         .collect();
                     line.reason = Some(reason);
                 }
@@ -71,21 +71,31 @@ impl ApplyContext<'_, '_> {
         Ok(new)
     }
 
-    fn judge(&self, line: &BankLine, amount: i64, currency: Currency) -> Result<Verdict, SqlError> {
+    fn match_line(
+        &self,
+        line: &BankLine,
+        amount: i64,
+        currency: Currency,
+    ) -> Result<Verdict, SqlError> {
         let named = self.named(&line.text, amount)?;
         if named.is_empty() {
-            return self.judge_by_payer(line, amount, currency);
+            return self.match_by_payer(line, amount, currency);
         }
         let owed: i64 = named
             .iter()
-            .map(|one| unsettled(&one.summary))
+            .map(|candidate| unsettled(&candidate.summary))
             .fold(0, i64::saturating_add);
         let doubt = match &named[..] {
-            _ if named.iter().any(|one| one.summary.currency != currency) => {
+            _ if named
+                .iter()
+                .any(|candidate| candidate.summary.currency != currency) =>
+            {
                 format!("the invoice is not in {currency}")
             }
-            [one] if owed == 0 => format!("the invoice is {} already", word(&one.summary.status)),
-            [one] if self.has_payment_by_hand(one, amount)? => {
+            [candidate] if owed == 0 => {
+                format!("the invoice is {} already", word(&candidate.summary.status))
+            }
+            [candidate] if self.has_payment_by_hand(candidate, amount)? => {
                 "a payment of this amount was recorded by hand".to_owned()
             }
             [_] if amount <= owed => return Ok(Ok(named)),
@@ -105,12 +115,12 @@ impl ApplyContext<'_, '_> {
         } else {
             Vec::new()
         };
-        named.retain(|one| one.summary.paid > one.summary.refunded);
+        named.retain(|candidate| candidate.summary.paid > candidate.summary.refunded);
         Ok(named)
     }
 
     /// Looks for a unique open invoice with this amount whose customer matches the payer's account or name.
-    fn judge_by_payer(
+    fn match_by_payer(
         &self,
         line: &BankLine,
         amount: i64,
@@ -120,10 +130,9 @@ impl ApplyContext<'_, '_> {
         let equal = self.tables().all(sql, [amount, MAX_EQUAL], store::placed)?;
         let is_all = (equal.len() as i64) < MAX_EQUAL;
         let (mut own, mut others) = (Vec::new(), Vec::new());
-        for invoice in equal
-            .into_iter()
-            .filter(|one| one.summary.currency == currency && one.summary.issue_date <= line.date)
-        {
+        for invoice in equal.into_iter().filter(|candidate| {
+            candidate.summary.currency == currency && candidate.summary.issue_date <= line.date
+        }) {
             let account = store::record::<Customer>(self.tables(), &invoice.summary.customer)?
                 .and_then(|known| known.iban);
             let has_account = account.is_some() && account == line.iban.as_deref().map(key);
@@ -137,7 +146,7 @@ impl ApplyContext<'_, '_> {
             .push(invoice);
         }
         Ok(match &own[..] {
-            [one] if is_all && !self.has_payment_by_hand(one, amount)? => Ok(own),
+            [candidate] if is_all && !self.has_payment_by_hand(candidate, amount)? => Ok(own),
             [] if others.is_empty() => Err((
                 others,
                 "it names no invoice, and none has this amount open".to_owned(),

@@ -1,6 +1,6 @@
 //! Payments, refunds, voiding and write-offs.
 
-use super::{ApplyContext, compose::said, entries::Cause};
+use super::{ApplyContext, compose::non_blank, entries::Cause};
 use crate::{
     Mutant,
     command::{Applied, conflict, invalid},
@@ -16,24 +16,24 @@ use holdfast_tables::{SqlError, params};
 const MAX_PAYMENTS: usize = 1_000;
 
 /// Rejects a draft, a void invoice or a credit note.
-pub(super) fn only_standing(it: &Summary) -> Applied {
-    match it.status {
+pub(super) fn only_standing(summary: &Summary) -> Applied {
+    match summary.status {
         Status::Draft => Err(conflict(format!(
             "{} is a draft: finalise it first",
-            it.name()
+            summary.name()
         ))),
-        Status::Void => Err(conflict(format!("{} is void", it.name()))),
+        Status::Void => Err(conflict(format!("{} is void", summary.name()))),
         Status::Issued => Err(conflict(format!(
             "{} is a credit note: specify its invoice instead",
-            it.name()
+            summary.name()
         ))),
         _ => Ok(()),
     }
 }
 
 /// Returns the amount that a payment can settle.
-pub(super) fn unsettled(it: &Summary) -> i64 {
-    it.open + it.written_off
+pub(super) fn unsettled(summary: &Summary) -> i64 {
+    summary.open + summary.written_off
 }
 
 impl ApplyContext<'_, '_> {
@@ -61,25 +61,25 @@ impl ApplyContext<'_, '_> {
         request: &PayRequest,
         sign: i64,
     ) -> Applied<Option<Payment>> {
-        let it = &invoice.summary;
+        let summary = &invoice.summary;
         if sign < 0 {
             return self.checked_refund(invoice, request);
         }
-        let Some(payment) = self.asked_payment(invoice, request, unsettled(it), 1)? else {
+        let Some(payment) = self.requested_payment(invoice, request, unsettled(summary), 1)? else {
             return Ok(None);
         };
-        only_standing(it)?;
-        let (name, owed) = (it.name(), it.currency.show(unsettled(it)));
+        only_standing(summary)?;
+        let (name, owed) = (summary.name(), summary.currency.show(unsettled(summary)));
         if payment.amount == 0 {
             return Err(conflict(format!("{name} has no outstanding amount")));
         }
-        if payment.amount > unsettled(it) && !request.allow_overpayment {
-            let paid = it.currency.show(payment.amount);
+        if payment.amount > unsettled(summary) && !request.allow_overpayment {
+            let paid = summary.currency.show(payment.amount);
             return Err(conflict(format!(
                 "{name} has {owed} outstanding, less than {paid}. Use `allow_overpayment` to record an overpayment"
             )));
         }
-        if it.paid + payment.amount > MAX_AMOUNT {
+        if summary.paid + payment.amount > MAX_AMOUNT {
             return Err(invalid(
                 "`amount`: the sum of the payments would exceed 15 digits",
             ));
@@ -92,27 +92,30 @@ impl ApplyContext<'_, '_> {
         invoice: &Placed,
         request: &PayRequest,
     ) -> Applied<Option<Payment>> {
-        let it = &invoice.summary;
-        let Some(refund) = self.asked_payment(invoice, request, it.overpaid, -1)? else {
+        let summary = &invoice.summary;
+        let Some(refund) = self.requested_payment(invoice, request, summary.overpaid, -1)? else {
             return Ok(None);
         };
-        let (name, most) = (it.name(), it.overpaid.max(it.paid - it.refunded));
+        let (name, max_amount) = (
+            summary.name(),
+            summary.overpaid.max(summary.paid - summary.refunded),
+        );
         if refund.amount == 0 {
             return Err(conflict(format!(
                 "{name} is not overpaid. Specify an `amount` to reverse a payment"
             )));
         }
-        if -refund.amount > most {
+        if -refund.amount > max_amount {
             return Err(conflict(format!(
                 "at most {} can be refunded for {name}",
-                it.currency.show(most)
+                summary.currency.show(max_amount)
             )));
         }
         Ok(Some(refund))
     }
 
     /// Builds the payment for a request, or the refund if `sign` is -1. Returns `None` if it is already recorded.
-    fn asked_payment(
+    fn requested_payment(
         &mut self,
         invoice: &Placed,
         request: &PayRequest,
@@ -126,7 +129,7 @@ impl ApplyContext<'_, '_> {
         if amount == Some(0) {
             return Err(invalid("`amount` must be greater than 0"));
         }
-        let earlier = store::payments(self.tables(), invoice.place)?;
+        let earlier = store::payments(self.tables(), invoice.row_id)?;
         if let Some(known) = earlier
             .iter()
             .find(|known| Some(&known.id) == request.id.as_ref())
@@ -153,7 +156,7 @@ impl ApplyContext<'_, '_> {
             amount: sign * amount.unwrap_or(default),
             date: self.plausible("date", request.date.unwrap_or(self.today), 31)?,
             method: request.method.unwrap_or_default(),
-            note: said(&request.note),
+            note: non_blank(&request.note),
         }))
     }
 
@@ -192,7 +195,7 @@ impl ApplyContext<'_, '_> {
         detail: String,
     ) -> Result<(), SqlError> {
         let sql = "INSERT INTO invoices_payments (place, id, body) VALUES (?1, ?2, ?3) ON CONFLICT DO NOTHING";
-        let values = params![invoice.place, payment.id, json(payment)];
+        let values = params![invoice.row_id, payment.id, json(payment)];
         if self.change.execute(sql, values)? == 0 {
             return Ok(());
         }
@@ -203,28 +206,28 @@ impl ApplyContext<'_, '_> {
             _ if amount < unsettled(&invoice.summary) => EventKind::PartlyPaid,
             _ => EventKind::Paid,
         };
-        self.record(invoice, kind, Some(detail), Some(cause), |it| {
-            it.paid += amount.max(0);
-            it.refunded -= amount.min(0);
+        self.record(invoice, kind, Some(detail), Some(cause), |summary| {
+            summary.paid += amount.max(0);
+            summary.refunded -= amount.min(0);
         })
     }
 
     pub(super) fn void(&mut self, invoice: &mut Placed, reason: Option<String>) -> Applied {
-        let it = &invoice.summary;
-        if it.status == Status::Void {
+        let summary = &invoice.summary;
+        if summary.status == Status::Void {
             return Ok(());
         }
-        if it.status == Status::Draft {
+        if summary.status == Status::Draft {
             return Err(conflict(format!(
                 "{} is a draft: delete it instead",
-                it.name()
+                summary.name()
             )));
         }
-        only_standing(it)?;
-        if it.paid != it.refunded || it.credited != 0 {
+        only_standing(summary)?;
+        if summary.paid != summary.refunded || summary.credited != 0 {
             return Err(conflict(format!(
                 "{} has payments or credit notes: issue a credit note for the remainder",
-                it.name()
+                summary.name()
             )));
         }
         // A charge that is not prepared yet can be ignored: it will find no outstanding amount.
@@ -234,53 +237,56 @@ impl ApplyContext<'_, '_> {
         {
             return Err(conflict(format!(
                 "{} has a charge in progress that may already have succeeded: run `prove` to see its status",
-                it.name()
+                summary.name()
             )));
         }
-        let document = store::full_document(self.tables(), invoice.place)?;
-        let cause = Cause::sale(&document, -1, format!("Invoice {} is void", it.name()));
+        let document = store::full_document(self.tables(), invoice.row_id)?;
+        let cause = Cause::sale(&document, -1, format!("Invoice {} is void", summary.name()));
         let cause = Cause {
-            date: self.today.max(it.issue_date),
+            date: self.today.max(summary.issue_date),
             ..cause
         };
         Ok(self.record(
             invoice,
             EventKind::Voided,
-            said(&reason),
+            non_blank(&reason),
             Some(cause),
-            |it| (it.status, it.payable) = (Status::Void, 0),
+            |summary| (summary.status, summary.payable) = (Status::Void, 0),
         )?)
     }
 
     pub(super) fn write_off(&mut self, invoice: &mut Placed, reason: Option<String>) -> Applied {
-        let it = &invoice.summary;
-        only_standing(it)?;
-        match it.status {
+        let summary = &invoice.summary;
+        only_standing(summary)?;
+        match summary.status {
             Status::Uncollectible => return Ok(()),
-            _ if it.open == 0 => {
-                return Err(conflict(format!("{} has no outstanding amount", it.name())));
+            _ if summary.open == 0 => {
+                return Err(conflict(format!(
+                    "{} has no outstanding amount",
+                    summary.name()
+                )));
             }
             _ => {}
         }
-        let description = format!("Invoice {} is written off", it.name());
+        let description = format!("Invoice {} is written off", summary.name());
         let cause = Cause {
-            date: self.today.max(it.issue_date),
+            date: self.today.max(summary.issue_date),
             description,
             postings: Vec::new(),
         };
         Ok(self.record(
             invoice,
             EventKind::Uncollectible,
-            said(&reason),
+            non_blank(&reason),
             Some(cause),
-            |it| it.written_off += it.open,
+            |summary| summary.written_off += summary.open,
         )?)
     }
 
     fn running_charge(&self, invoice: &Placed) -> Result<Option<Charge>, SqlError> {
-        let mut tasks = store::tasks(self.tables(), invoice.place)?.into_iter();
-        Ok(tasks.find_map(|one| match one.task.work {
-            Work::Charge(charge) if !one.task.state.has_ended() => Some(charge),
+        let mut tasks = store::tasks(self.tables(), invoice.row_id)?.into_iter();
+        Ok(tasks.find_map(|row| match row.task.work {
+            Work::Charge(charge) if !row.task.state.has_ended() => Some(charge),
             _ => None,
         }))
     }
@@ -289,25 +295,25 @@ impl ApplyContext<'_, '_> {
     pub(super) fn collect(&mut self, invoice: &mut Placed) -> Applied {
         let was_draft = invoice.summary.status == Status::Draft;
         self.finalize(invoice)?;
-        let it = &invoice.summary;
-        only_standing(it)?;
-        if was_draft && it.paid > 0 && it.open == 0 {
+        let summary = &invoice.summary;
+        only_standing(summary)?;
+        if was_draft && summary.paid > 0 && summary.open == 0 {
             // The customer's credit has paid it.
             return Ok(());
         }
-        if it.open == 0 {
+        if summary.open == 0 {
             return Err(conflict(format!(
                 "{} is {} and has no outstanding amount",
-                it.name(),
-                word(&it.status)
+                summary.name(),
+                word(&summary.status)
             )));
         }
         if self.running_charge(invoice)?.is_some() {
             return Ok(());
         }
-        let charge = self.charge(&it.customer, it.open, it.currency)?;
+        let charge = self.charge(&summary.customer, summary.open, summary.currency)?;
         let id = self.new_id("charge");
-        Ok(self.add_task(invoice.place, id, Work::Charge(charge))?)
+        Ok(self.add_task(invoice.row_id, id, Work::Charge(charge))?)
     }
 
     pub(super) fn charge(
@@ -345,14 +351,14 @@ impl ApplyContext<'_, '_> {
             return Ok(());
         }
         self.finalize(invoice)?;
-        let it = &invoice.summary;
-        if it.status == Status::Issued
-            || it.currency != currency
-            || !(1..=MAX_AMOUNT - it.paid).contains(&amount)
+        let summary = &invoice.summary;
+        if summary.status == Status::Issued
+            || summary.currency != currency
+            || !(1..=MAX_AMOUNT - summary.paid).contains(&amount)
         {
             return Err(conflict(format!(
                 "{} cannot accept a payment of {}",
-                it.name(),
+                summary.name(),
                 currency.show(amount)
             )));
         }
@@ -395,7 +401,7 @@ impl ApplyContext<'_, '_> {
             date: self.received_on(&tracked),
             ..payment
         };
-        tracked.paid = Some((invoice.place, payment.date));
+        tracked.paid = Some((invoice.row_id, payment.date));
         tracked.facts.received = amount;
         tracked.is_dismissed = false;
         self.take_payment(invoice, payment)?;

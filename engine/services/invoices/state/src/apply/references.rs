@@ -21,8 +21,8 @@ pub(super) const MAX_SUGGESTED: usize = 5;
 /// anywhere.
 pub(super) fn keys(text: &str) -> Vec<String> {
     let letters: Vec<char> = text.chars().collect();
-    let runs = letters.chunk_by(|one, next| {
-        (one.is_numeric(), one.is_alphabetic()) == (next.is_numeric(), next.is_alphabetic())
+    let runs = letters.chunk_by(|letter, next| {
+        (letter.is_numeric(), letter.is_alphabetic()) == (next.is_numeric(), next.is_alphabetic())
     });
     let runs = runs
         .map(|run| key(&run.iter().collect::<String>()))
@@ -51,7 +51,7 @@ impl ApplyContext<'_, '_> {
                     || [found.summary.open, found.summary.paid].contains(&amount);
                 if is_meant
                     && found.summary.kind == Kind::Invoice
-                    && named.iter().all(|known| known.place != found.place)
+                    && named.iter().all(|known| known.row_id != found.row_id)
                 {
                     named.push(found);
                 }
@@ -65,7 +65,7 @@ impl ApplyContext<'_, '_> {
         invoice: &Placed,
         amount: i64,
     ) -> Result<bool, SqlError> {
-        let payments = store::payments(self.tables(), invoice.place)?;
+        let payments = store::payments(self.tables(), invoice.row_id)?;
         Ok(payments.iter().any(|payment| is_by_hand(payment, amount)))
     }
 
@@ -80,10 +80,10 @@ impl ApplyContext<'_, '_> {
         for name in names {
             let invoice = store::find(self.tables(), name)?;
             only_standing(&invoice.summary)?;
-            let most = currency.major(invoice.summary.paid - invoice.summary.refunded);
-            if amount < Number::ZERO && (names.len() > 1 || -amount > most) {
+            let max_amount = currency.major(invoice.summary.paid - invoice.summary.refunded);
+            if amount < Number::ZERO && (names.len() > 1 || -amount > max_amount) {
                 return Err(conflict(format!(
-                    "a refund must apply to a single invoice and not exceed its payments, which are {most} for {name}. \
+                    "a refund must apply to a single invoice and not exceed its payments, which are {max_amount} for {name}. \
                      Use `refund`, and dismiss the line"
                 )));
             }
@@ -101,7 +101,7 @@ impl ApplyContext<'_, '_> {
                     "the sum of the payments for {name} would exceed 15 digits"
                 )));
             }
-            if invoices.iter().all(|known| known.place != invoice.place) {
+            if invoices.iter().all(|known| known.row_id != invoice.row_id) {
                 invoices.push(invoice);
             }
         }

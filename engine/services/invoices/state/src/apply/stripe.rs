@@ -72,30 +72,30 @@ impl ApplyContext<'_, '_> {
         let older = self.tables().first(sql, [format!("stripe:{id}")], |row| {
             Ok((row.get(0)?, store::column::<Payment>(row, 1)?))
         })?;
-        let Some((place, recorded)) = older else {
+        let Some((row_id, recorded)) = older else {
             return Ok(Tracked::new(id, currency));
         };
 
-        let mut payment = Tracked::new(id, self.invoice_at(place)?.summary.currency);
-        payment.paid = Some((place, recorded.date));
+        let mut payment = Tracked::new(id, self.invoice_at(row_id)?.summary.currency);
+        payment.paid = Some((row_id, recorded.date));
         payment.predates_fees = true;
         payment.facts.received = recorded.amount;
         Ok(payment)
     }
 
-    fn invoice_at(&self, place: i64) -> Result<Placed, SqlError> {
-        store::at(self.tables(), place)?.ok_or(SqlError::QueryReturnedNoRows)
+    fn invoice_at(&self, row_id: i64) -> Result<Placed, SqlError> {
+        store::at(self.tables(), row_id)?.ok_or(SqlError::QueryReturnedNoRows)
     }
 
     pub(super) fn save_stripe_payment(&self, payment: &Tracked) -> Result<(), SqlError> {
         let sql = "INSERT INTO invoices_stripe (id, charge, place, alarm_at, lookup_at, body) VALUES (?1, ?2, ?3, ?4, ?5, ?6)
                    ON CONFLICT DO UPDATE SET charge = ?2, place = ?3, alarm_at = ?4, lookup_at = ?5, body = ?6";
-        let place = payment.paid.map(|(place, _)| place);
-        let quiet_until = place.map_or(payment.quiet_until, |_| 0);
+        let row_id = payment.paid.map(|(row_id, _)| row_id);
+        let quiet_until = row_id.map_or(payment.quiet_until, |_| 0);
         let values = params![
             payment.id,
             payment.facts.charge,
-            place,
+            row_id,
             payment.problem().map(|_| quiet_until.cast_signed()),
             payment
                 .needs_lookup()
@@ -167,10 +167,10 @@ impl ApplyContext<'_, '_> {
         let payment = self.known_stripe_payment(id)?;
         let facts = &payment.facts;
         match payment.paid {
-            Some((place, _)) if place == invoice.place => Ok(()),
-            Some((place, _)) => Err(conflict(format!(
+            Some((row_id, _)) if row_id == invoice.row_id => Ok(()),
+            Some((row_id, _)) => Err(conflict(format!(
                 "Stripe payment {id} already pays {}",
-                self.invoice_at(place)?.summary.name()
+                self.invoice_at(row_id)?.summary.name()
             ))),
             None if facts.received == 0 => Err(conflict(format!(
                 "the amount of Stripe payment {id} is unknown: resend its payment_intent.succeeded event from Stripe"
@@ -199,7 +199,7 @@ impl ApplyContext<'_, '_> {
 
     fn reconcile(&mut self, payment: Tracked) -> Result<(), SqlError> {
         match payment.paid {
-            Some((place, _)) => self.book_stripe_payment(&mut self.invoice_at(place)?, payment),
+            Some((row_id, _)) => self.book_stripe_payment(&mut self.invoice_at(row_id)?, payment),
             None => self.save_stripe_payment(&payment),
         }
     }
@@ -217,7 +217,7 @@ impl ApplyContext<'_, '_> {
             }
 
             let mut unmatched = if key == REFUNDED {
-                self.unmatched_refunds(invoice.place)?
+                self.unmatched_refunds(invoice.row_id)?
             } else {
                 0
             };
@@ -305,8 +305,8 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Returns the Stripe refunds that users have recorded for an invoice, and that Stripe has not reported yet.
-    fn unmatched_refunds(&self, place: i64) -> Result<i64, SqlError> {
-        let payments = store::payments(self.tables(), place)?.into_iter();
+    fn unmatched_refunds(&self, invoice_row_id: i64) -> Result<i64, SqlError> {
+        let payments = store::payments(self.tables(), invoice_row_id)?.into_iter();
         let recorded: i64 = payments
             .filter(|payment| {
                 payment.method == Method::Stripe && !payment.id.starts_with("stripe:")
@@ -314,7 +314,7 @@ impl ApplyContext<'_, '_> {
             .map(|payment| -payment.amount)
             .sum();
         let sql = "SELECT ifnull(sum(body ->> 'recorded_by_user'), 0) FROM invoices_stripe WHERE place = ?1";
-        let matched: i64 = self.tables().one(sql, [place], |row| row.get(0))?;
+        let matched: i64 = self.tables().one(sql, [invoice_row_id], |row| row.get(0))?;
         Ok((recorded - matched).max(0))
     }
 
@@ -338,42 +338,43 @@ impl ApplyContext<'_, '_> {
         original: i64,
     ) -> Result<(), SqlError> {
         let summary = &invoice.summary;
-        let debit = |suffix: &str, what: &str, account: &str, currency: Currency, amount: i64| {
-            if amount == 0 {
-                return Ok(());
-            }
-            let entry = Entry {
-                date: self.stripe_date(payment, transaction.created),
-                description: format!("{what} for invoice {}", summary.name()),
-                customer: summary.customer.clone(),
-                currency,
-                postings: BTreeMap::from([
-                    (format!("{account}:{currency}"), amount),
-                    (format!("assets:stripe:{currency}"), -amount),
-                ]),
+        let debit =
+            |suffix: &str, description: &str, account: &str, currency: Currency, amount: i64| {
+                if amount == 0 {
+                    return Ok(());
+                }
+                let entry = Entry {
+                    date: self.stripe_date(payment, transaction.created),
+                    description: format!("{description} for invoice {}", summary.name()),
+                    customer: summary.customer.clone(),
+                    currency,
+                    postings: BTreeMap::from([
+                        (format!("{account}:{currency}"), amount),
+                        (format!("assets:stripe:{currency}"), -amount),
+                    ]),
+                };
+                let id = format!("stripe:{}:{id}:{suffix}", payment.id);
+                self.add_task(invoice.row_id, id, Work::Entry(entry))
             };
-            let id = format!("stripe:{}:{id}:{suffix}", payment.id);
-            self.add_task(invoice.place, id, Work::Entry(entry))
-        };
 
         let settled = transaction.currency;
         if settled != summary.currency {
             let original = transaction.amount.signum() * original;
-            let what = format!(
+            let description = format!(
                 "Stripe's conversion of {} to {}",
                 summary.currency.show(original),
                 settled.show(transaction.amount)
             );
             debit(
                 "from",
-                &what,
+                &description,
                 "equity:conversion",
                 summary.currency,
                 original,
             )?;
             debit(
                 "to",
-                &what,
+                &description,
                 "equity:conversion",
                 settled,
                 -transaction.amount,

@@ -47,15 +47,15 @@ impl ApplyContext<'_, '_> {
                 time,
             } => {
                 if self.bearing.is_clock_in_doubt {
-                    self.check_brake()?;
+                    self.check_not_paused()?;
                 }
-                self.begin_course()?;
+                self.init_billing_state()?;
                 let mut payment = self.stripe_payment(&intent, currency)?;
                 let times = Times::from_iter(time.map(|time| (RECEIVED.to_owned(), time)));
                 payment.dates.get_or_insert_default().merge(times);
                 self.save_stripe_payment(&payment)?;
-                return self.with(&invoice, |context, it| {
-                    context.reported(it, &intent, amount, currency)
+                return self.with(&invoice, |context, found| {
+                    context.reported(found, &intent, amount, currency)
                 });
             }
             Action::Event(event) => self.apply_event(event)?,
@@ -77,7 +77,9 @@ impl ApplyContext<'_, '_> {
             }
             Action::Book => self.book_pending(&Progress::read(self.tables())?)?,
             Action::SetCollection { invoice, method } => {
-                return self.with(&invoice, |context, it| context.set_collection(it, method));
+                return self.with(&invoice, |context, found| {
+                    context.set_collection(found, method)
+                });
             }
         }
         Ok(Outcome { place: 0, done: 1 })
@@ -111,7 +113,8 @@ impl ApplyContext<'_, '_> {
             self.stripe_event(notice, Some(event.times))?;
         }
         if let Some(claim) = event.claim
-            && stripe::find(self.tables(), &claim.intent)?.is_none_or(|it| it.paid.is_none())
+            && stripe::find(self.tables(), &claim.intent)?
+                .is_none_or(|tracked| tracked.paid.is_none())
         {
             let sql = "INSERT OR REPLACE INTO invoices_stripe_claims VALUES (?1, ?2)";
             self.change.execute(sql, [claim.intent, claim.invoice])?;
@@ -283,7 +286,7 @@ impl ApplyContext<'_, '_> {
 
         let sql = "INSERT OR REPLACE INTO invoices_collection VALUES (?1, ?2)";
         self.change
-            .execute(sql, params![invoice.place, json(&method)])?;
+            .execute(sql, params![invoice.row_id, json(&method)])?;
         let actual = account::collection(self.tables(), invoice)?;
         if actual != method {
             return Err(conflict(format!(

@@ -2,7 +2,7 @@
 
 use super::{
     AT_ONCE, ApplyContext,
-    compose::PIECES,
+    compose::COUNT_UNIT,
     credit_lines::{as_given, whole_tax},
     drafts::draft_summary,
 };
@@ -65,7 +65,7 @@ fn prorated(
             name: format!("{words}: {} × {}", line.quantity.trimmed(), line.name),
             product: line.product.clone(),
             quantity: Number::ONE,
-            unit: PIECES.to_owned(),
+            unit: COUNT_UNIT.to_owned(),
             price: currency.major(price),
             period: Some(rest),
             tax: line.tax.clone(),
@@ -146,47 +146,50 @@ impl ApplyContext<'_, '_> {
     }
 
     pub(super) fn change_lines(&mut self, request: ChangeRequest) -> Applied {
-        let mut it = self.running(&request.id)?;
-        if it.status == Status::Ended {
+        let mut subscription = self.running(&request.id)?;
+        if subscription.status == Status::Ended {
             return Err(conflict(format!("subscription `{}` has ended", request.id)));
         }
-        if it.terms.lines != request.lines {
-            it.terms.lines = request.lines;
-            let document = self.preview(&it.terms, it.current.unwrap_or(it.next_period()))?;
+        if subscription.terms.lines != request.lines {
+            subscription.terms.lines = request.lines;
+            let document = self.preview(
+                &subscription.terms,
+                subscription.current.unwrap_or(subscription.next_period()),
+            )?;
             if let Some(rest) = self
-                .rest(&it, request.from)?
+                .rest(&subscription, request.from)?
                 .filter(|_| !request.no_proration)
             {
                 let lines = first_lines(&document, document.lines.len());
-                self.prorate(&mut it, rest, lines)?;
+                self.prorate(&mut subscription, rest, lines)?;
             }
         }
-        it.fault = None;
-        Ok(self.keep(&it)?)
+        subscription.fault = None;
+        Ok(self.keep(&subscription)?)
     }
 
     /// Cancels a subscription effective `from`, and credits the unused time. Without a date, it ends with its period.
     pub(super) fn cancel(&mut self, id: &str, from: Option<Date>) -> Applied {
-        let mut it = self.running(id)?;
-        if it.status != Status::Ended {
-            (it.status, it.fault) = (Status::Ending, None);
+        let mut subscription = self.running(id)?;
+        if subscription.status != Status::Ended {
+            (subscription.status, subscription.fault) = (Status::Ending, None);
             let rest = from
-                .map(|from| self.rest(&it, Some(from)))
+                .map(|from| self.rest(&subscription, Some(from)))
                 .transpose()?
                 .flatten();
             if let Some(rest) = rest {
-                self.prorate(&mut it, rest, Vec::new())?;
+                self.prorate(&mut subscription, rest, Vec::new())?;
             }
-            if rest.is_some() || it.current.is_none() {
-                self.bill(&mut it)?;
+            if rest.is_some() || subscription.current.is_none() {
+                self.bill(&mut subscription)?;
             }
         }
-        Ok(self.keep(&it)?)
+        Ok(self.keep(&subscription)?)
     }
 
     /// Returns the rest of the current period starting at `from` or today, if any days remain.
-    fn rest(&self, it: &Subscription, from: Option<Date>) -> Applied<Option<Period>> {
-        let Some(Period { start, end }) = it.current else {
+    fn rest(&self, subscription: &Subscription, from: Option<Date>) -> Applied<Option<Period>> {
+        let Some(Period { start, end }) = subscription.current else {
             return Ok(None);
         };
         match from {
@@ -203,37 +206,48 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Credits the billed lines for the rest of the period, and charges `lines` instead.
-    fn prorate(&self, it: &mut Subscription, rest: Period, lines: Vec<Line>) -> Applied {
-        let days = it.terms.interval.period(it.start, it.periods - 1).days();
+    fn prorate(&self, subscription: &mut Subscription, rest: Period, lines: Vec<Line>) -> Applied {
+        let days = subscription
+            .terms
+            .interval
+            .period(subscription.start, subscription.periods - 1)
+            .days();
         let language = self
-            .customer(&it.terms.customer)?
+            .customer(&subscription.terms.customer)?
             .language
             .or(self.seller.language);
         let [unused, remaining] = holdfast_paper::proration_words(language.unwrap_or_default());
-        let currency = it
+        let currency = subscription
             .terms
             .currency
             .expect("a subscription has its currency from the start");
         // Do not credit time that a credit note has already covered, or whose invoice is void.
-        let billed_by = it
+        let billed_by = subscription
             .billed_by
             .take()
             .map(|id| store::by_id(self.tables(), &id))
             .transpose()?
             .flatten();
-        let standing = match billed_by.map(|invoice| invoice.summary) {
+        let refund_ratio = match billed_by.map(|invoice| invoice.summary) {
             Some(invoice) if invoice.status == InvoiceStatus::Void => (0, 1),
             Some(invoice) if invoice.credited > 0 => {
                 ((invoice.credited - invoice.payable).min(0), invoice.payable)
             }
             _ => (-1, 1),
         };
-        it.pending
-            .extend(prorated(&it.billed, rest, days, currency, unused, standing));
-        it.pending
+        subscription.pending.extend(prorated(
+            &subscription.billed,
+            rest,
+            days,
+            currency,
+            unused,
+            refund_ratio,
+        ));
+        subscription
+            .pending
             .extend(prorated(&lines, rest, days, currency, remaining, (1, 1)));
-        (it.billed, it.current) = (lines, Some(rest));
-        match it.pending.len() > MAX_PENDING {
+        (subscription.billed, subscription.current) = (lines, Some(rest));
+        match subscription.pending.len() > MAX_PENDING {
             true => Err(conflict(format!(
                 "the changes would add more than {MAX_PENDING} proration lines to the next invoice"
             ))),
@@ -241,10 +255,12 @@ impl ApplyContext<'_, '_> {
         }
     }
 
-    fn catch_up(&mut self, it: &mut Subscription) -> Applied {
+    fn catch_up(&mut self, subscription: &mut Subscription) -> Applied {
         for _ in 0..MAX_BACKLOG {
-            if it.status != Status::Ended && it.next_period().start <= self.today {
-                self.bill(it)?;
+            if subscription.status != Status::Ended
+                && subscription.next_period().start <= self.today
+            {
+                self.bill(subscription)?;
             }
         }
         Ok(())
@@ -252,19 +268,26 @@ impl ApplyContext<'_, '_> {
 
     /// Bills the next period, or ends a cancelled subscription by billing its pending lines. Any rejection happens
     /// before anything is written.
-    fn bill(&mut self, it: &mut Subscription) -> Applied {
-        let (is_last, period) = (it.status == Status::Ending, it.next_period());
-        if is_last && it.pending.is_empty() {
-            it.status = Status::Ended;
+    fn bill(&mut self, subscription: &mut Subscription) -> Applied {
+        let (is_last, period) = (
+            subscription.status == Status::Ending,
+            subscription.next_period(),
+        );
+        if is_last && subscription.pending.is_empty() {
+            subscription.status = Status::Ended;
             return Ok(());
         }
-        let mut draft = draft(&it.terms, period);
+        let mut draft = draft(&subscription.terms, period);
         if is_last {
-            (draft.lines, draft.period) = (Vec::new(), it.current);
+            (draft.lines, draft.period) = (Vec::new(), subscription.current);
         }
-        let document = self.compose_with(&draft, &it.pending, &self.prorated_rates(it)?)?;
-        let number = self.check(&document, it.terms.series.as_deref())?;
-        let (terms, payable) = (&it.terms, document.totals.payable);
+        let document = self.compose_with(
+            &draft,
+            &subscription.pending,
+            &self.prorated_rates(subscription)?,
+        )?;
+        let number = self.check(&document, subscription.terms.series.as_deref())?;
+        let (terms, payable) = (&subscription.terms, document.totals.payable);
         let to = terms
             .send
             .then(|| self.mail_address(&terms.customer))
@@ -273,15 +296,19 @@ impl ApplyContext<'_, '_> {
             .then(|| self.charge(&terms.customer, payable, document.currency))
             .transpose()?;
 
-        if is_last && payable < 0 && self.credit_pending(it, to.clone())? {
-            (it.status, it.billed, it.pending, it.fault) =
-                (Status::Ended, Vec::new(), Vec::new(), None);
+        if is_last && payable < 0 && self.credit_pending(subscription, to.clone())? {
+            (
+                subscription.status,
+                subscription.billed,
+                subscription.pending,
+                subscription.fault,
+            ) = (Status::Ended, Vec::new(), Vec::new(), None);
             return Ok(());
         }
         let id = if planted!(self.mutant, SubscribedAgain) {
             self.new_id("inv")
         } else {
-            format!("sub:{}:{}", terms.id, it.periods + 1)
+            format!("sub:{}:{}", terms.id, subscription.periods + 1)
         };
         let mut invoice = self.insert(
             Summary {
@@ -290,7 +317,8 @@ impl ApplyContext<'_, '_> {
             },
             0,
         )?;
-        (it.billed, it.pending) = (first_lines(&document, draft.lines.len()), Vec::new());
+        (subscription.billed, subscription.pending) =
+            (first_lines(&document, draft.lines.len()), Vec::new());
         self.issue(&mut invoice, document, &number)?;
         if let Some(to) = to {
             self.mail(
@@ -304,32 +332,46 @@ impl ApplyContext<'_, '_> {
         if let Some(mut charge) = charge.filter(|_| invoice.summary.open > 0) {
             charge.amount = invoice.summary.open;
             let id = self.new_id("charge");
-            self.add_task(invoice.place, id, Work::Charge(charge))?;
+            self.add_task(invoice.row_id, id, Work::Charge(charge))?;
         }
-        (it.last_invoice, it.billed_by, it.fault) =
-            (invoice.summary.number, Some(invoice.summary.id), None);
+        (
+            subscription.last_invoice,
+            subscription.billed_by,
+            subscription.fault,
+        ) = (invoice.summary.number, Some(invoice.summary.id), None);
         match is_last {
-            true => it.status = Status::Ended,
-            false => (it.periods, it.current) = (it.periods + 1, Some(period)),
+            true => subscription.status = Status::Ended,
+            false => {
+                (subscription.periods, subscription.current) =
+                    (subscription.periods + 1, Some(period))
+            }
         }
         Ok(())
     }
 
     /// Returns the named rates of the last invoice, if there are pending lines that may come from it.
-    fn prorated_rates(&self, it: &Subscription) -> Result<Vec<NamedRate>, SqlError> {
-        let Some(number) = it.last_invoice.as_ref().filter(|_| !it.pending.is_empty()) else {
+    fn prorated_rates(&self, subscription: &Subscription) -> Result<Vec<NamedRate>, SqlError> {
+        let Some(number) = subscription
+            .last_invoice
+            .as_ref()
+            .filter(|_| !subscription.pending.is_empty())
+        else {
             return Ok(Vec::new());
         };
         let invoice =
             store::by_number(self.tables(), number)?.ok_or(SqlError::QueryReturnedNoRows)?;
-        Ok(store::full_document(self.tables(), invoice.place)?
+        Ok(store::full_document(self.tables(), invoice.row_id)?
             .supplement
             .rates)
     }
 
     /// Issues a credit note for the pending lines. Returns false if the last invoice has too little left to credit.
-    fn credit_pending(&mut self, it: &Subscription, to: Option<String>) -> Result<bool, SqlError> {
-        let lines: Vec<Line> = it
+    fn credit_pending(
+        &mut self,
+        subscription: &Subscription,
+        to: Option<String>,
+    ) -> Result<bool, SqlError> {
+        let lines: Vec<Line> = subscription
             .pending
             .iter()
             .map(|line| Line {
@@ -337,7 +379,10 @@ impl ApplyContext<'_, '_> {
                 ..line.clone()
             })
             .collect();
-        let invoice = format!("number:{}", it.last_invoice.as_deref().unwrap_or_default());
+        let invoice = format!(
+            "number:{}",
+            subscription.last_invoice.as_deref().unwrap_or_default()
+        );
         let note = separated(self.issue_credit(
             &CreditRequest {
                 invoice,
@@ -380,32 +425,32 @@ impl ApplyContext<'_, '_> {
         let mut due: Vec<Subscription> =
             self.tables()
                 .all(sql, [self.today.number(), AT_ONCE], store::body)?;
-        for it in &mut due {
-            if it.next_period().start <= self.today {
-                it.fault = separated(self.bill(it))?
+        for subscription in &mut due {
+            if subscription.next_period().start <= self.today {
+                subscription.fault = separated(self.bill(subscription))?
                     .err()
                     .map(|rejection| rejection.words());
             }
-            self.keep(it)?;
+            self.keep(subscription)?;
         }
         Ok(due.len())
     }
 
-    fn keep(&self, it: &Subscription) -> Result<(), SqlError> {
-        let next_day = match it.status {
+    fn keep(&self, subscription: &Subscription) -> Result<(), SqlError> {
+        let next_day = match subscription.status {
             Status::Ended => None,
-            _ if it.fault.is_some() => Some(self.today.plus(1)),
-            _ => Some(it.next_period().start),
+            _ if subscription.fault.is_some() => Some(self.today.plus(1)),
+            _ => Some(subscription.next_period().start),
         };
         let sql = "UPDATE invoices_subscriptions SET next_day = ?2, is_stuck = ?3, body = ?4 WHERE id = ?1";
         self.change
             .execute(
                 sql,
                 params![
-                    it.terms.id,
+                    subscription.terms.id,
                     next_day.map(Date::number),
-                    it.fault.is_some(),
-                    json(it)
+                    subscription.fault.is_some(),
+                    json(subscription)
                 ],
             )
             .map(drop)

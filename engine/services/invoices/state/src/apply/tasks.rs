@@ -27,14 +27,19 @@ pub(super) const LEDGER_LANES: i64 = 24;
 
 impl ApplyContext<'_, '_> {
     /// Queues a task behind the others for the same invoice and lane.
-    pub(super) fn add_task(&self, place: i64, id: String, work: Work) -> Result<(), SqlError> {
+    pub(super) fn add_task(
+        &self,
+        invoice_row_id: i64,
+        id: String,
+        work: Work,
+    ) -> Result<(), SqlError> {
         let lane = match &work {
-            Work::Entry(_) => format!("ledger {}", place % LEDGER_LANES),
+            Work::Entry(_) => format!("ledger {}", invoice_row_id % LEDGER_LANES),
             Work::Mail(_) => "mail".to_owned(),
             Work::Webhook { webhook, .. } => format!("webhook {webhook}"),
             Work::Charge(_) => "provider".to_owned(),
         };
-        let first = self.first_unfinished(place, &lane)?;
+        let first = self.first_unfinished(invoice_row_id, &lane)?;
         let is_first = first.is_none() || planted!(self.mutant, TasksOvertake);
         let task = Task {
             id,
@@ -50,9 +55,10 @@ impl ApplyContext<'_, '_> {
         };
 
         let sql = "INSERT INTO invoices_tasks (place, lane, state, body) VALUES (?1, ?2, ?3, ?4)";
-        let row = self
-            .change
-            .insert(sql, params![place, lane, word(&task.state), json(&task)])?;
+        let row = self.change.insert(
+            sql,
+            params![invoice_row_id, lane, word(&task.state), json(&task)],
+        )?;
         if is_first {
             self.enqueue(&lane, row)
         } else {
@@ -61,15 +67,19 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Starts the first unfinished task of a lane, if it is queued.
-    fn start_next(&self, place: i64, lane: &str) -> Result<(), SqlError> {
-        self.start_if_queued(self.first_unfinished(place, lane)?)
+    fn start_next(&self, invoice_row_id: i64, lane: &str) -> Result<(), SqlError> {
+        self.start_if_queued(self.first_unfinished(invoice_row_id, lane)?)
     }
 
-    fn first_unfinished(&self, place: i64, lane: &str) -> Result<Option<TaskRow>, SqlError> {
+    fn first_unfinished(
+        &self,
+        invoice_row_id: i64,
+        lane: &str,
+    ) -> Result<Option<TaskRow>, SqlError> {
         let sql = "SELECT id, place, lane, body FROM invoices_tasks INDEXED BY invoices_tasks_by_invoice
                    WHERE place = ?1 AND lane = ?2 AND state NOT IN ('done', 'failed') ORDER BY id LIMIT 1";
         self.tables()
-            .first(sql, params![place, lane], store::task_row)
+            .first(sql, params![invoice_row_id, lane], store::task_row)
     }
 
     fn start_if_queued(&self, row: Option<TaskRow>) -> Result<(), SqlError> {
@@ -83,23 +93,23 @@ impl ApplyContext<'_, '_> {
             .map(drop)
     }
 
-    fn start(&self, mut it: TaskRow) -> Result<(), SqlError> {
-        set_state(&mut it.task, TaskState::Running);
-        it.task.since = self.now;
-        self.enqueue(&it.lane, it.row)?;
-        self.keep_task(&it, None)
+    fn start(&self, mut row: TaskRow) -> Result<(), SqlError> {
+        set_state(&mut row.task, TaskState::Running);
+        row.task.since = self.now;
+        self.enqueue(&row.lane, row.row)?;
+        self.keep_task(&row, None)
     }
 
-    fn keep_task(&self, it: &TaskRow, retry_at: Option<u64>) -> Result<(), SqlError> {
+    fn keep_task(&self, row: &TaskRow, retry_at: Option<u64>) -> Result<(), SqlError> {
         let sql = "UPDATE invoices_tasks SET state = ?2, retry_at = ?3, body = ?4 WHERE id = ?1";
         self.change
             .execute(
                 sql,
                 params![
-                    it.row,
-                    word(&it.task.state),
+                    row.row,
+                    word(&row.task.state),
                     retry_at.map(u64::cast_signed),
-                    json(&it.task)
+                    json(&row.task)
                 ],
             )
             .map(drop)
@@ -107,44 +117,44 @@ impl ApplyContext<'_, '_> {
 
     /// Applies the result of running a task in the outbox.
     pub(super) fn settle(&mut self, row: i64, report: Report) -> Result<(), SqlError> {
-        let mut it = store::task(self.tables(), row)?;
-        if it.task.state != TaskState::Running {
+        let mut task_row = store::task(self.tables(), row)?;
+        if task_row.task.state != TaskState::Running {
             return Ok(());
         }
-        let mut invoice = match it.task.work {
-            Work::Mail(_) | Work::Charge(_) => store::at(self.tables(), it.place)?,
+        let mut invoice = match task_row.task.work {
+            Work::Mail(_) | Work::Charge(_) => store::at(self.tables(), task_row.invoice_row_id)?,
             Work::Entry(_) | Work::Webhook { .. } => None,
         };
-        let failure = match (report, &mut it.task.work, &mut invoice) {
+        let failure = match (report, &mut task_row.task.work, &mut invoice) {
             (Report::NoLedger, ..) => {
-                set_state(&mut it.task, TaskState::Held);
-                return self.keep_task(&it, None);
+                set_state(&mut task_row.task, TaskState::Held);
+                return self.keep_task(&task_row, None);
             }
-            (Report::Later(reason), ..) => match pause(&it.task) {
+            (Report::Later(reason), ..) => match pause(&task_row.task) {
                 Some(pause) => {
-                    it.task.delays += 1;
-                    return self.put_off(it, pause, reason);
+                    task_row.task.delays += 1;
+                    return self.put_off(task_row, pause, reason);
                 }
                 None => Some(reason),
             },
-            (Report::Braked(reason), ..) => return self.put_off(it, BRAKED, reason),
+            (Report::Braked(reason), ..) => return self.put_off(task_row, BRAKED, reason),
             (Report::Failed(reason), ..) => Some(reason),
             (Report::Prepared(intent), Work::Charge(charge), Some(invoice))
                 if charge.amount <= invoice.summary.open =>
             {
                 charge.intent = Some(intent);
-                return self.start(it);
+                return self.start(task_row);
             }
             (Report::Prepared(_), Work::Charge(charge), Some(invoice))
                 if invoice.summary.open > 0 =>
             {
                 // The invoice was partly paid in the meantime. A different amount needs a new idempotency key.
-                (charge.amount, it.task.id) = (invoice.summary.open, self.new_id("charge"));
-                return self.start(it);
+                (charge.amount, task_row.task.id) = (invoice.summary.open, self.new_id("charge"));
+                return self.start(task_row);
             }
             (Report::Prepared(_), ..) => {
                 return self.close(
-                    it,
+                    task_row,
                     TaskState::Done,
                     Some("nothing is open any more, and nothing was charged".to_owned()),
                 );
@@ -153,9 +163,11 @@ impl ApplyContext<'_, '_> {
                 .charged(invoice, &intent, charge.amount)
                 .map(|()| None)?,
             (_, Work::Mail(mail), Some(invoice)) if mail.reminder.is_none() => {
-                for earlier in store::tasks(self.tables(), it.place)?
+                for earlier in store::tasks(self.tables(), task_row.invoice_row_id)?
                     .into_iter()
-                    .filter(|one| one.lane == it.lane && one.task.state == TaskState::Failed)
+                    .filter(|other| {
+                        other.lane == task_row.lane && other.task.state == TaskState::Failed
+                    })
                 {
                     let reason = earlier.task.reason.clone();
                     self.close(earlier, TaskState::Done, reason)?;
@@ -174,29 +186,29 @@ impl ApplyContext<'_, '_> {
             }
             _ => None,
         };
-        self.end(it, invoice, failure)
+        self.end(task_row, invoice, failure)
     }
 
-    fn put_off(&self, mut it: TaskRow, pause: Duration, reason: String) -> Result<(), SqlError> {
-        set_state(&mut it.task, TaskState::Waiting);
-        it.task.reason = Some(reason);
-        self.keep_task(&it, Some(self.now.saturating_add(pause.as_nanos() as u64)))
+    fn put_off(&self, mut row: TaskRow, pause: Duration, reason: String) -> Result<(), SqlError> {
+        set_state(&mut row.task, TaskState::Waiting);
+        row.task.reason = Some(reason);
+        self.keep_task(&row, Some(self.now.saturating_add(pause.as_nanos() as u64)))
     }
 
     fn end(
         &mut self,
-        it: TaskRow,
+        row: TaskRow,
         invoice: Option<Placed>,
         failure: Option<String>,
     ) -> Result<(), SqlError> {
-        let (event, state) = match it.task.work {
+        let (event, state) = match row.task.work {
             _ if failure.is_none() => (None, TaskState::Done),
             Work::Mail(_) => (Some(EventKind::SendFailed), TaskState::Failed),
             // A declined card needs no operator action.
             Work::Charge(_) => (Some(EventKind::PaymentFailed), TaskState::Done),
             Work::Entry(_) | Work::Webhook { .. } => (None, TaskState::Failed),
         };
-        self.close(it, state, failure.clone())?;
+        self.close(row, state, failure.clone())?;
         match event.zip(invoice) {
             Some((event, mut invoice)) => self.record(&mut invoice, event, failure, None, |_| ()),
             None => Ok(()),
@@ -206,34 +218,34 @@ impl ApplyContext<'_, '_> {
     /// Ends a task, and starts the next one of its lane.
     fn close(
         &self,
-        mut it: TaskRow,
+        mut row: TaskRow,
         state: TaskState,
         reason: Option<String>,
     ) -> Result<(), SqlError> {
-        set_state(&mut it.task, state);
-        it.task.reason = reason;
-        self.keep_task(&it, None)?;
-        self.start_next(it.place, &it.lane)
+        set_state(&mut row.task, state);
+        row.task.reason = reason;
+        self.keep_task(&row, None)?;
+        self.start_next(row.invoice_row_id, &row.lane)
     }
 
     /// Drops an invoice's waiting and failed tasks, except ledger entries and charges that may have moved money.
     pub(super) fn drop_tasks(&mut self, invoice: &mut Placed) -> Applied {
         let mut dropped = 0;
-        for it in store::tasks(self.tables(), invoice.place)? {
+        for row in store::tasks(self.tables(), invoice.row_id)? {
             let is_needed = matches!(
-                it.task.work,
+                row.task.work,
                 Work::Entry(_)
                     | Work::Charge(Charge {
                         intent: Some(_),
                         ..
                     })
             );
-            if !is_needed && matches!(it.task.state, TaskState::Waiting | TaskState::Failed) {
+            if !is_needed && matches!(row.task.state, TaskState::Waiting | TaskState::Failed) {
                 let reason = format!(
                     "it was dropped: {}",
-                    it.task.reason.as_deref().unwrap_or_default()
+                    row.task.reason.as_deref().unwrap_or_default()
                 );
-                self.close(it, TaskState::Done, Some(reason))?;
+                self.close(row, TaskState::Done, Some(reason))?;
                 dropped += 1;
             }
         }
@@ -248,17 +260,17 @@ impl ApplyContext<'_, '_> {
 
     /// Retries an invoice's waiting and failed tasks now.
     pub(super) fn retry(&mut self, invoice: &mut Placed) -> Applied {
-        for mut it in store::tasks(self.tables(), invoice.place)? {
-            match it.task.state {
+        for mut row in store::tasks(self.tables(), invoice.row_id)? {
+            match row.task.state {
                 TaskState::Waiting | TaskState::Held => {
-                    it.task.delays = it.task.delays.saturating_sub(1);
-                    self.start(it)?;
+                    row.task.delays = row.task.delays.saturating_sub(1);
+                    self.start(row)?;
                 }
                 TaskState::Failed => {
-                    set_state(&mut it.task, TaskState::Queued);
-                    it.task.delays = 0;
-                    self.keep_task(&it, None)?;
-                    self.start_next(it.place, &it.lane)?;
+                    set_state(&mut row.task, TaskState::Queued);
+                    row.task.delays = 0;
+                    self.keep_task(&row, None)?;
+                    self.start_next(row.invoice_row_id, &row.lane)?;
                 }
                 _ => {}
             }
@@ -297,7 +309,7 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Starts a batch of held entries. Returns the count.
-    pub(super) fn release_held(&self) -> Result<usize, SqlError> {
+    pub(super) fn release_on_hold(&self) -> Result<usize, SqlError> {
         let sql = "SELECT id, place, lane, body FROM invoices_tasks WHERE state <> 'done' AND state = 'held' ORDER BY id LIMIT ?1";
         self.start_all(self.tables().all(sql, [AT_ONCE], store::task_row)?)
     }
@@ -306,7 +318,7 @@ impl ApplyContext<'_, '_> {
         let count = tasks.len();
         tasks
             .into_iter()
-            .try_for_each(|it| self.start(it))
+            .try_for_each(|row| self.start(row))
             .map(|()| count)
     }
 }

@@ -43,8 +43,9 @@ fn is_amount(word: &str) -> bool {
 
 /// Returns whether digits are those of a number, or its last ones: payers write `42` for `INV-2027-0042`.
 fn abbreviates(runs: &[&str], own: &[&str]) -> bool {
-    let is_same =
-        |(one, other): (&&str, &&str)| one.trim_start_matches('0') == other.trim_start_matches('0');
+    let is_same = |(left, other): (&&str, &&str)| {
+        left.trim_start_matches('0') == other.trim_start_matches('0')
+    };
     let is_suffix = runs.len() <= own.len() && runs.iter().rev().zip(own.iter().rev()).all(is_same);
     is_suffix || runs.concat() == own.concat()
 }
@@ -82,8 +83,8 @@ fn other_numbers(text: &str, own: &str) -> Vec<(String, bool)> {
             continue;
         }
 
-        let has_year = matches!(runs[..], [one, other]
-            if is_year(one) != is_year(other) && one.len().min(other.len()) > 2);
+        let has_year = matches!(runs[..], [left, other]
+            if is_year(left) != is_year(other) && left.len().min(other.len()) > 2);
         let has_own_form =
             own_label.is_none() && lengths(&runs) == lengths(&own_runs) && own.len() >= 4;
         let is_other = label.is_some_and(|word| is_among(&word, OTHER));

@@ -8,7 +8,7 @@ use crate::{
     Mutant,
     apply::stripe_account,
     command::{Applied, CommandError, Outcome, as_json},
-    course::Bearing,
+    interlock::Bearing,
     store::{self, Placed, body, json},
     types::Work,
 };
@@ -252,8 +252,11 @@ impl Progress {
 
 pub(crate) fn record_restore(change: &Change<'_>) -> Result<(), SqlError> {
     let mut progress = Progress::read(**change)?;
-    let course = Bearing::read(**change, 0, None)?.course;
-    let Some(day) = course.map(|course| course.day).or(progress.since) else {
+    let billing_state = Bearing::read(**change, 0, None)?.billing_state;
+    let Some(day) = billing_state
+        .map(|billing_state| billing_state.day)
+        .or(progress.since)
+    else {
         return Ok(());
     };
 
@@ -301,10 +304,11 @@ pub fn claims(tables: Reader<'_>, invoice: &Placed) -> Result<Vec<Claim>, SqlErr
     let mut claims = Vec::new();
     for (intent, name) in tables.all(sql, names, |row| <(String, String)>::try_from(row))? {
         let payment = super::find(tables, &intent)?;
-        let is_resolved = payment.is_some_and(|it| it.paid.is_some() || it.is_dismissed);
+        let is_resolved =
+            payment.is_some_and(|tracked| tracked.paid.is_some() || tracked.is_dismissed);
         // The query ignores case, which distinguishes ids.
         let named = crate::command::separated(store::find(tables, &name))?;
-        if !is_resolved && !named.is_ok_and(|named| named.place != invoice.place) {
+        if !is_resolved && !named.is_ok_and(|named| named.row_id != invoice.row_id) {
             claims.push(Claim {
                 intent,
                 invoice: name,
@@ -316,11 +320,11 @@ pub fn claims(tables: Reader<'_>, invoice: &Placed) -> Result<Vec<Claim>, SqlErr
 
 /// Returns how an invoice is paid. Its charges prevail over the method that a user has set.
 pub fn collection(tables: Reader<'_>, invoice: &Placed) -> Result<Collection, SqlError> {
-    let tasks = store::tasks(tables, invoice.place)?;
+    let tasks = store::tasks(tables, invoice.row_id)?;
     let mut charges = tasks.iter().map(|row| &row.task);
     let last_charge = charges.rfind(|task| matches!(task.work, Work::Charge(_)));
     let sql = "SELECT count(*) > 0 FROM invoices_stripe WHERE place = ?1";
-    let has_payment: bool = tables.one(sql, [invoice.place], |row| row.get(0))?;
+    let has_payment: bool = tables.one(sql, [invoice.row_id], |row| row.get(0))?;
 
     if last_charge.is_some_and(|task| !task.state.has_ended())
         || (has_payment && invoice.summary.open == 0)
@@ -333,6 +337,6 @@ pub fn collection(tables: Reader<'_>, invoice: &Placed) -> Result<Collection, Sq
     }
     let sql = "SELECT method FROM invoices_collection WHERE place = ?1";
     Ok(tables
-        .first(sql, [invoice.place], body)?
+        .first(sql, [invoice.row_id], body)?
         .unwrap_or_default())
 }

@@ -124,9 +124,9 @@ impl Facts {
         }
     }
 
-    fn failed_refunds_where(&self, is_wanted: impl Fn(u64) -> bool) -> i64 {
+    fn failed_refunds_where(&self, predicate: impl Fn(u64) -> bool) -> i64 {
         let refunds = self.refunds.values();
-        let failed = refunds.filter(|refund| refund.failed_at.is_some_and(&is_wanted));
+        let failed = refunds.filter(|refund| refund.failed_at.is_some_and(&predicate));
         sum(failed.map(|refund| refund.amount))
     }
 
@@ -308,7 +308,8 @@ pub fn due_lookup(tables: Reader<'_>, now: u64) -> Result<Option<Tracked>, SqlEr
     let latest =
         "SELECT body FROM invoices_stripe WHERE lookup_at > ?1 ORDER BY lookup_at DESC LIMIT 1";
     let payment: Option<Tracked> = tables.first(latest, [now.cast_signed()], body)?;
-    Ok(payment.filter(|it| it.lookup_after.saturating_sub(now) > it.lookup_backoff()))
+    Ok(payment
+        .filter(|tracked| tracked.lookup_after.saturating_sub(now) > tracked.lookup_backoff()))
 }
 
 /// Returns the alarm for the first payment that an operator must resolve.

@@ -2,7 +2,7 @@
 
 use super::{
     EventKind, RateName,
-    input::{check_country, check_id, check_mail, check_unit, check_vat_id, tidy},
+    input::{check_country, check_id, check_mail, check_unit, check_vat_id, normalize_field},
 };
 use holdfast_invoice::{Address, Category, Currency, Date, Language, Number, Party};
 use holdfast_secrets::webhook;
@@ -177,11 +177,11 @@ fn rising_days(text: &str) -> Option<Vec<u32>> {
     let words = text.split([',', ' ']).filter(|word| !word.is_empty());
     let days: Vec<u32> = words.map(|word| word.parse().ok()).collect::<Option<_>>()?;
     let is_within = days.iter().all(|day| (1..=MAX_DAYS).contains(day));
-    (is_within && days.is_sorted_by(|one, next| one < next)).then_some(days)
+    (is_within && days.is_sorted_by(|day, next| day < next)).then_some(days)
 }
 
 fn check_iban(member: &str, text: &str) -> Result<String, String> {
-    holdfast_invoice::iban(text).map_err(|why| format!("`{member}`: {why}"))
+    holdfast_invoice::iban(text).map_err(|reason| format!("`{member}`: {reason}"))
 }
 
 pub(super) fn check_days(days: Option<u32>) -> Result<(), String> {
@@ -199,11 +199,11 @@ impl Record for Seller {
     }
 
     fn tidy(&mut self) -> Result<(), String> {
-        tidy("country", &mut self.country, check_country)?;
-        tidy("vat_id", &mut self.vat_id, check_vat_id)?;
-        tidy("email", &mut self.email, check_mail)?;
-        tidy("iban", &mut self.iban, check_iban)?;
-        tidy("bic", &mut self.bic, |member, text| {
+        normalize_field("country", &mut self.country, check_country)?;
+        normalize_field("vat_id", &mut self.vat_id, check_vat_id)?;
+        normalize_field("email", &mut self.email, check_mail)?;
+        normalize_field("iban", &mut self.iban, check_iban)?;
+        normalize_field("bic", &mut self.bic, |member, text| {
             let bic = text.replace(' ', "").to_ascii_uppercase();
             let is_good =
                 matches!(bic.len(), 8 | 11) && bic.bytes().all(|byte| byte.is_ascii_alphanumeric());
@@ -211,13 +211,13 @@ impl Record for Seller {
                 .then_some(bic)
                 .ok_or(format!("`{member}` must be 8 or 11 letters and digits"))
         })?;
-        tidy("reminders", &mut self.reminders, |member, text| {
+        normalize_field("reminders", &mut self.reminders, |member, text| {
             let fault = format!(
                 "`{member}` must be ascending numbers of days from 1 to {MAX_DAYS}, such as 7,21"
             );
             rising_days(text).map(|_| text.to_owned()).ok_or(fault)
         })?;
-        tidy("time_zone", &mut self.time_zone, |member, zone| {
+        normalize_field("time_zone", &mut self.time_zone, |member, zone| {
             let fault =
                 format!("`{member}`: `{zone}` is not a valid time zone such as Europe/Berlin");
             Date::at(0, zone).map(|_| zone.to_owned()).ok_or(fault)
@@ -329,10 +329,10 @@ impl Record for Customer {
 
     fn tidy(&mut self) -> Result<(), String> {
         check_id(&self.id)?;
-        tidy("country", &mut self.country, check_country)?;
-        tidy("vat_id", &mut self.vat_id, check_vat_id)?;
-        tidy("email", &mut self.email, check_mail)?;
-        tidy("iban", &mut self.iban, check_iban)?;
+        normalize_field("country", &mut self.country, check_country)?;
+        normalize_field("vat_id", &mut self.vat_id, check_vat_id)?;
+        normalize_field("email", &mut self.email, check_mail)?;
+        normalize_field("iban", &mut self.iban, check_iban)?;
         check_days(self.due_days)
     }
 
@@ -381,10 +381,12 @@ impl Record for Product {
 
     fn tidy(&mut self) -> Result<(), String> {
         check_id(&self.id)?;
-        tidy("unit", &mut self.unit, check_unit)?;
+        normalize_field("unit", &mut self.unit, check_unit)?;
         if let Some(prices) = &mut self.prices {
             for (code, price) in std::mem::take(prices) {
-                let currency: Currency = code.parse().map_err(|why| format!("`prices`: {why}"))?;
+                let currency: Currency = code
+                    .parse()
+                    .map_err(|reason| format!("`prices`: {reason}"))?;
                 prices.insert(currency.to_string(), price);
             }
         }
@@ -437,7 +439,9 @@ impl TaxRate {
 /// Finds a category by its code, or by its name regardless of case and separator.
 pub(crate) fn category_named(name: &str) -> Option<Category> {
     let word = name.to_ascii_lowercase().replace([' ', '_'], "-");
-    let by_code = Category::ALL.into_iter().find(|one| one.code() == name);
+    let by_code = Category::ALL
+        .into_iter()
+        .find(|category| category.code() == name);
     by_code.or_else(|| serde_json::from_value(word.into()).ok())
 }
 
@@ -452,11 +456,13 @@ impl Record for TaxRate {
         check_id(&self.id)?;
         if let Some(changes) = &mut self.changes {
             for (day, percent) in std::mem::take(changes) {
-                let day: Date = day.parse().map_err(|why| format!("`changes`: {why}"))?;
+                let day: Date = day
+                    .parse()
+                    .map_err(|reason| format!("`changes`: {reason}"))?;
                 changes.insert(day.to_string(), percent);
             }
         }
-        tidy("reason_code", &mut self.reason_code, |member, text| {
+        normalize_field("reason_code", &mut self.reason_code, |member, text| {
             let code = text.to_ascii_uppercase();
             let fault = format!(
                 "`{member}`: BR-CL-22: `{text}` is not a valid VATEX code such as VATEX-EU-132"
@@ -475,14 +481,14 @@ impl Record for TaxRate {
         Some(match category {
             _ if all
                 .iter()
-                .any(|one| !(Number::ZERO..=100.into()).contains(one)) =>
+                .any(|rate| !(Number::ZERO..=100.into()).contains(rate)) =>
             {
                 "`percent` must be from 0 to 100"
             }
             Category::Standard if all.contains(&Number::ZERO) => {
                 "`percent`: BR-S-05: a standard rate must be above 0. For no VAT, choose another `category`"
             }
-            _ if !category.has_rate() && all.iter().any(|one| *one != Number::ZERO) => {
+            _ if !category.has_rate() && all.iter().any(|rate| *rate != Number::ZERO) => {
                 "`percent` must be 0 in this `category`"
             }
             _ if has_reason && (category.has_rate() || category == Category::Zero) => {
@@ -589,7 +595,7 @@ pub struct Webhook {
 
 impl Webhook {
     /// Returns whether the webhook subscribes to this event type.
-    pub(crate) fn hears(&self, kind: EventKind) -> bool {
+    pub(crate) fn subscribes_to(&self, kind: EventKind) -> bool {
         self.events
             .as_ref()
             .is_none_or(|all| all.is_empty() || all.contains(&kind))
@@ -605,7 +611,7 @@ impl Record for Webhook {
 
     fn tidy(&mut self) -> Result<(), String> {
         check_id(&self.id)?;
-        tidy("url", &mut self.url, |member, text| {
+        normalize_field("url", &mut self.url, |member, text| {
             let url = url::Url::parse(text)
                 .ok()
                 .filter(|url| matches!(url.scheme(), "http" | "https"));

@@ -3,7 +3,7 @@
 use super::{
     Money, RateName,
     catalog::check_days,
-    input::{check_country, check_own_id, check_unit, text_or_number, tidy},
+    input::{check_country, check_own_id, check_unit, normalize_field, text_or_number},
 };
 use holdfast_invoice::{Address, Currency, Date, Language, Number, Period, Prices, sheet::Sheet};
 use schemars::JsonSchema;
@@ -225,7 +225,7 @@ pub struct CreditLine {
 impl Draft {
     /// Runs the checks that need no stored records, and normalises the fields.
     #[doc(hidden)]
-    pub fn tidy(&mut self) -> Result<(), String> {
+    pub fn normalize(&mut self) -> Result<(), String> {
         self.id.as_deref().map(check_own_id).transpose()?;
         check_days(self.due_days)?;
         if self.due_date.is_some() && self.due_days.is_some() {
@@ -236,7 +236,7 @@ impl Draft {
         }
         check_period("period", "BR-29", self.period)?;
         check_adjustments("", [&self.discounts, &self.charges])?;
-        tidy_lines(&mut self.lines)
+        normalize_lines(&mut self.lines)
     }
 
     /// Adds the lines of a spreadsheet, and adopts its currency and whether prices include VAT.
@@ -281,18 +281,18 @@ impl CreditRequest {
     }
 }
 
-pub(super) fn tidy_lines(lines: &mut [DraftLine]) -> Result<(), String> {
+pub(super) fn normalize_lines(lines: &mut [DraftLine]) -> Result<(), String> {
     check_count(lines.len())?;
     for (at, line) in lines.iter_mut().enumerate() {
         let path = format!("lines[{at}].");
-        tidy(&format!("{path}unit"), &mut line.unit, check_unit)?;
+        normalize_field(&format!("{path}unit"), &mut line.unit, check_unit)?;
         check_period(&format!("{path}period"), "BR-30", line.period)?;
         check_adjustments(&path, [&line.discounts, &line.charges])?;
         if line
             .discounts
             .iter()
             .chain(&line.charges)
-            .any(|one| one.tax.is_some())
+            .any(|adjustment| adjustment.tax.is_some())
         {
             return Err(format!(
                 "`{path}tax` also applies to the line's discounts and charges: they must not have their own `tax`"
@@ -327,8 +327,8 @@ fn check_adjustments(path: &str, both: [&[DraftAdjustment]; 2]) -> Result<(), St
                 "`{path}{member}`: at most {MAX_ADJUSTMENTS} are allowed"
             ));
         }
-        for (at, one) in all.iter().enumerate() {
-            let fault = match (one.percent, one.amount) {
+        for (at, adjustment) in all.iter().enumerate() {
+            let fault = match (adjustment.percent, adjustment.amount) {
                 (Some(percent), None) if !(Number::ZERO..=100.into()).contains(&percent) => {
                     "`percent` must be from 0 to 100"
                 }

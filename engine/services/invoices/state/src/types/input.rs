@@ -9,7 +9,7 @@ use std::borrow::Cow;
 /// The maximum id length, in bytes.
 const MAX_ID: usize = 100;
 /// The reserved path segments below `/v1/invoices`.
-const TAKEN: [&str; 15] = [
+const RESERVED: [&str; 15] = [
     "bank-lines",
     "billing",
     "customers",
@@ -142,7 +142,7 @@ pub(crate) fn check_id(id: &str) -> Result<(), String> {
 #[doc(hidden)]
 pub fn check_own_id(id: &str) -> Result<(), String> {
     check_id(id)?;
-    match id.contains(':') || TAKEN.contains(&id) {
+    match id.contains(':') || RESERVED.contains(&id) {
         true => Err(format!(
             "`id` cannot be `{id}`: it must not contain a colon or be a reserved API path segment"
         )),
@@ -210,7 +210,7 @@ pub(super) fn check_vat_id(member: &str, id: &str) -> Result<String, String> {
 
 /// Trims a field, and replaces it with the result of `check`. An empty string is kept, because it clears the field in a
 /// record.
-pub(super) fn tidy(
+pub(super) fn normalize_field(
     member: &str,
     value: &mut Option<String>,
     check: impl FnOnce(&str, &str) -> Result<String, String>,
@@ -218,7 +218,7 @@ pub(super) fn tidy(
     if let Some(text) = value {
         *text = match text.trim() {
             "" => String::new(),
-            given => check(member, given)?,
+            trimmed => check(member, trimmed)?,
         };
     }
     Ok(())

@@ -3,7 +3,7 @@
 //! [`Seller`], [`Customer`] and [`TaxRate`] are released and exhaustive, so they cannot grow. The API and the tables have
 //! their fields and these in one object.
 
-use super::{Customer, Record, Seller, TaxRate, input::tidy};
+use super::{Customer, Record, Seller, TaxRate, input::normalize_field};
 use holdfast_invoice::{Category, Currency, Date, Number, Paper, Profile};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
@@ -155,11 +155,11 @@ fn digits(text: &str, count: usize) -> Option<String> {
 impl SellerRecord {
     fn normalize_options(&mut self) -> Result<(), String> {
         let options = &mut self.options;
-        tidy("peppol_id", &mut options.peppol_id, check_peppol_id)?;
-        tidy("tax_name", &mut options.tax_name, check_name)?;
-        tidy("account_number", &mut options.account_number, check_name)?;
-        tidy("bank_code", &mut options.bank_code, check_name)?;
-        tidy("tax_currency", &mut options.tax_currency, |field, code| {
+        normalize_field("peppol_id", &mut options.peppol_id, check_peppol_id)?;
+        normalize_field("tax_name", &mut options.tax_name, check_name)?;
+        normalize_field("account_number", &mut options.account_number, check_name)?;
+        normalize_field("bank_code", &mut options.bank_code, check_name)?;
+        normalize_field("tax_currency", &mut options.tax_currency, |field, code| {
             let currency = code.parse::<Currency>().ok();
             let currency = currency.filter(|currency| currency.exponent() <= 2);
             currency
@@ -168,11 +168,11 @@ impl SellerRecord {
                     format!("`{field}` must be a currency with at most two decimals, such as EUR")
                 })
         })?;
-        tidy("sort_code", &mut options.sort_code, |field, code| {
+        normalize_field("sort_code", &mut options.sort_code, |field, code| {
             let code = digits(code, 6).ok_or_else(|| format!("`{field}` must have six digits"))?;
             Ok(format!("{}-{}-{}", &code[..2], &code[2..4], &code[4..]))
         })?;
-        tidy(
+        normalize_field(
             "routing_number",
             &mut options.routing_number,
             |field, code| {
@@ -210,7 +210,7 @@ impl SellerRecord {
 
 impl CustomerRecord {
     fn normalize_options(&mut self) -> Result<(), String> {
-        tidy("peppol_id", &mut self.options.peppol_id, check_peppol_id)
+        normalize_field("peppol_id", &mut self.options.peppol_id, check_peppol_id)
     }
 
     fn conflict(&self) -> Option<&'static str> {

@@ -1,6 +1,6 @@
 //! Recurring invoices.
 
-use super::{DraftLine, check_own_id, draft::tidy_lines};
+use super::{DraftLine, check_own_id, draft::normalize_lines};
 use holdfast_invoice::{Currency, Date, Interval, Line, Period};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -57,16 +57,16 @@ pub struct ChangeRequest {
 
 impl SubscribeRequest {
     #[doc(hidden)]
-    pub fn tidy(&mut self) -> Result<(), String> {
+    pub fn normalize(&mut self) -> Result<(), String> {
         check_own_id(&self.id)?;
-        tidy_lines(&mut self.lines)
+        normalize_lines(&mut self.lines)
     }
 }
 
 impl ChangeRequest {
     #[doc(hidden)]
-    pub fn tidy(&mut self) -> Result<(), String> {
-        tidy_lines(&mut self.lines)
+    pub fn normalize(&mut self) -> Result<(), String> {
+        normalize_lines(&mut self.lines)
     }
 }
 

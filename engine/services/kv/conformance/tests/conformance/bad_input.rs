@@ -1,13 +1,13 @@
 //! Requests that are wrong get etcd's own error, and other clients go on.
 
-use crate::server::{TIMEOUT, Watch, all_of, ask, get, next, put, subject};
+use crate::server::{TIMEOUT, Watch, all_of, get, next, put, subject, unary};
 use holdfast_etcd::{Call, Code, Error, Message, Method, messages::*};
 use holdfast_http::grpc::{Channel, Status};
 use std::{fmt::Debug, time::Duration};
 use tokio::time::{sleep, timeout};
 
 #[track_caller]
-fn refused<A: Debug>(reply: Result<A, Status>, error: Error) {
+fn assert_rejected<A: Debug>(reply: Result<A, Status>, error: Error) {
     let status = reply.expect_err("it is refused");
     assert_eq!(status, Status::new(error.code as u16, error.text));
 }
@@ -24,42 +24,44 @@ async fn watch(channel: &Channel, key: &'static str) -> Watch {
 }
 
 #[tokio::test]
-async fn requests_over_a_limit_or_without_sense_are_refused_and_the_connection_goes_on() {
+async fn requests_over_a_limit_or_without_sense_are_rejected_and_the_connection_goes_on() {
     let Some(server) = subject("etcd's limits").await else {
         return;
     };
     let channel = &server.connect().await;
     let sized = |bytes: usize| put("large", vec![7; bytes]);
-    ask(channel, Call::PUT, &sized(1_500_000))
+    unary(channel, Call::PUT, &sized(1_500_000))
         .await
         .expect("within the limit");
-    refused(
-        ask(channel, Call::PUT, &sized(1_600_000)).await,
+    assert_rejected(
+        unary(channel, Call::PUT, &sized(1_600_000)).await,
         Error::REQUEST_TOO_LARGE,
     );
-    let huge = ask(channel, Call::PUT, &sized(3 << 20))
+    let huge = unary(channel, Call::PUT, &sized(3 << 20))
         .await
         .expect_err("too large");
     let text = "grpc: received message larger than max (3145740 vs. 2097152)";
     assert_eq!(huge, Status::new(Status::RESOURCE_EXHAUSTED, text));
 
     let reads = |count| all_of(vec![get("a").into(); count]);
-    ask(channel, Call::TXN, &reads(128))
+    unary(channel, Call::TXN, &reads(128))
         .await
         .expect("within the limit");
-    refused(
-        ask(channel, Call::TXN, &reads(129)).await,
+    assert_rejected(
+        unary(channel, Call::TXN, &reads(129)).await,
         Error::TOO_MANY_OPS,
     );
     let deep = (0..200).fold(reads(1), |inner, _| all_of(vec![inner.into()]));
-    ask(channel, Call::TXN, &deep).await.expect_err("too deep");
+    unary(channel, Call::TXN, &deep)
+        .await
+        .expect_err("too deep");
 
     let broken = channel.call(Method::Put.path(), b"\x0a\x7fcut").await;
     assert_eq!(broken.expect_err("no message").code, Status::INTERNAL);
     let unknown = channel.call("/etcdserverpb.KV/Guess", b"").await;
     assert_eq!(unknown.expect_err("no method").code, Status::UNIMPLEMENTED);
 
-    let found = ask(channel, Call::RANGE, &get("large"))
+    let found = unary(channel, Call::RANGE, &get("large"))
         .await
         .expect("read");
     assert_eq!(
@@ -75,32 +77,37 @@ async fn a_lease_that_has_expired_takes_its_keys_and_is_of_no_use() {
     };
     let channel = &server.connect().await;
     let mut watch = watch(channel, "held").await;
-    let (id, held) = (
+    let (id, leased_put) = (
         9,
         PutRequest {
             lease: 9,
             ..put("held", "1")
         },
     );
-    ask(
+    unary(
         channel,
         Call::LEASE_GRANT,
         &LeaseGrantRequest { ttl: 3, id },
     )
     .await
     .expect("granted");
-    ask(channel, Call::PUT, &held).await.expect("it lives");
+    unary(channel, Call::PUT, &leased_put)
+        .await
+        .expect("it lives");
     assert_eq!(watch.next().await.events[0].kind, EventType::PUT);
     assert_eq!(watch.next().await.events[0].kind, EventType::DELETE);
 
-    refused(ask(channel, Call::PUT, &held).await, Error::LEASE_NOT_FOUND);
-    refused(
-        ask(channel, Call::LEASE_REVOKE, &LeaseId { id }).await,
+    assert_rejected(
+        unary(channel, Call::PUT, &leased_put).await,
         Error::LEASE_NOT_FOUND,
     );
-    let renewed = ask(channel, Call::LEASE_KEEP_ALIVE, &LeaseId { id }).await;
+    assert_rejected(
+        unary(channel, Call::LEASE_REVOKE, &LeaseId { id }).await,
+        Error::LEASE_NOT_FOUND,
+    );
+    let renewed = unary(channel, Call::LEASE_KEEP_ALIVE, &LeaseId { id }).await;
     assert_eq!(renewed.expect("an answer").ttl, 0);
-    let left = ask(
+    let left = unary(
         channel,
         Call::LEASE_TIME_TO_LIVE,
         &LeaseTimeToLiveRequest { id, keys: true },
@@ -113,7 +120,7 @@ async fn a_lease_that_has_expired_takes_its_keys_and_is_of_no_use() {
         lease: id,
     };
     let passed_on = Error::new(Code::Unknown, Error::LEASE_NOT_FOUND.text);
-    refused(ask(channel, Call::LOCK, &lock).await, passed_on);
+    assert_rejected(unary(channel, Call::LOCK, &lock).await, passed_on);
 }
 
 #[tokio::test]
@@ -136,31 +143,31 @@ async fn wrong_tokens_read_nothing() {
         password,
         ..AuthUserAddRequest::default()
     };
-    ask(channel, Call::USER_ADD, &user).await.expect("added");
-    ask(channel, Call::USER_GRANT_ROLE, &grant)
+    unary(channel, Call::USER_ADD, &user).await.expect("added");
+    unary(channel, Call::USER_GRANT_ROLE, &grant)
         .await
         .expect("granted");
-    ask(channel, Call::AUTH_ENABLE, &Empty {})
+    unary(channel, Call::AUTH_ENABLE, &Empty {})
         .await
         .expect("enabled");
-    let token = ask(channel, Call::AUTHENTICATE, &login)
+    let token = unary(channel, Call::AUTHENTICATE, &login)
         .await
         .expect("a token")
         .token;
 
-    refused(
-        ask(channel, Call::RANGE, &get("a")).await,
+    assert_rejected(
+        unary(channel, Call::RANGE, &get("a")).await,
         Error::USER_EMPTY,
     );
     let other = if token.starts_with('A') { 'B' } else { 'A' };
-    for wrong in ["nonsense", "a.1", ".", &format!("{other}{}", &token[1..])] {
-        let outsider = &channel.clone().with("token", wrong);
-        refused(
-            ask(outsider, Call::RANGE, &get("a")).await,
+    for invalid in ["nonsense", "a.1", ".", &format!("{other}{}", &token[1..])] {
+        let outsider = &channel.clone().with("token", invalid);
+        assert_rejected(
+            unary(outsider, Call::RANGE, &get("a")).await,
             Error::INVALID_TOKEN,
         );
-        refused(
-            ask(outsider, Call::PUT, &put("a", "1")).await,
+        assert_rejected(
+            unary(outsider, Call::PUT, &put("a", "1")).await,
             Error::INVALID_TOKEN,
         );
         let mut watch = Watch::open(outsider).await;
@@ -172,7 +179,10 @@ async fn wrong_tokens_read_nothing() {
     }
     let root = &channel.clone().with("token", &token);
     assert_eq!(
-        ask(root, Call::RANGE, &get("a")).await.expect("read").count,
+        unary(root, Call::RANGE, &get("a"))
+            .await
+            .expect("read")
+            .count,
         0
     );
     let changed = AuthUserChangePasswordRequest {
@@ -180,15 +190,15 @@ async fn wrong_tokens_read_nothing() {
         password: "new".into(),
         hashed_password: String::new(),
     };
-    ask(root, Call::USER_CHANGE_PASSWORD, &changed)
+    unary(root, Call::USER_CHANGE_PASSWORD, &changed)
         .await
         .expect("changed");
-    refused(
-        ask(root, Call::RANGE, &get("a")).await,
+    assert_rejected(
+        unary(root, Call::RANGE, &get("a")).await,
         Error::INVALID_TOKEN,
     );
-    refused(
-        ask(channel, Call::AUTHENTICATE, &login).await,
+    assert_rejected(
+        unary(channel, Call::AUTHENTICATE, &login).await,
         Error::AUTH_FAILED,
     );
 }
@@ -203,10 +213,12 @@ async fn a_half_closed_watch_goes_on_and_a_half_closed_renewal_ends() {
     watch.requests.finish().expect("closed");
     // The server is to see the end before the put.
     sleep(Duration::from_millis(100)).await;
-    ask(channel, Call::PUT, &put("a", "1")).await.expect("put");
+    unary(channel, Call::PUT, &put("a", "1"))
+        .await
+        .expect("put");
     assert_eq!(watch.next().await.events.len(), 1);
 
-    ask(
+    unary(
         channel,
         Call::LEASE_GRANT,
         &LeaseGrantRequest { ttl: 600, id: 1 },
@@ -248,7 +260,7 @@ async fn a_watcher_that_does_not_read_holds_nobody_up_and_misses_nothing() {
         event.kv.as_ref().map(|pair| pair.version)
     });
     for expected in 1..=PUTS {
-        ask(channel, Call::PUT, &request).await.expect("put");
+        unary(channel, Call::PUT, &request).await.expect("put");
         assert_eq!(version(&lively.next().await.events[0]), Some(expected));
     }
     let mut seen = 0;

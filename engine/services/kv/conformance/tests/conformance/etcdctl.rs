@@ -50,10 +50,13 @@ impl Drop for Running {
 }
 
 #[track_caller]
-fn wait_for(what: &str, mut is_so: impl FnMut() -> bool) {
+fn wait_for(description: &str, mut is_so: impl FnMut() -> bool) {
     let began = Instant::now();
     while !is_so() {
-        assert!(began.elapsed() < TIMEOUT, "waited in vain for {what}");
+        assert!(
+            began.elapsed() < TIMEOUT,
+            "waited in vain for {description}"
+        );
         thread::sleep(Duration::from_millis(50));
     }
 }
@@ -108,11 +111,11 @@ impl Etcdctl {
     }
 
     #[track_caller]
-    fn refuses(&self, line: &str, words: &str) {
+    fn rejects(&self, line: &str, words: &str) {
         let output = self.run(line, "");
-        let told = String::from_utf8_lossy(&output.stderr);
+        let stderr = String::from_utf8_lossy(&output.stderr);
         assert!(
-            !output.status.success() && told.contains(words),
+            !output.status.success() && stderr.contains(words),
             "{line}: {output:?}"
         );
     }
@@ -154,9 +157,9 @@ impl Etcdctl {
         );
 
         assert_eq!(self.out("compaction 5 --physical"), "compacted revision 5");
-        self.refuses("get k/a --rev 4", "required revision has been compacted");
-        self.refuses("get k/a --rev 99", "required revision is a future revision");
-        self.refuses("watch k/a --rev 2", "required revision has been compacted");
+        self.rejects("get k/a --rev 4", "required revision has been compacted");
+        self.rejects("get k/a --rev 99", "required revision is a future revision");
+        self.rejects("watch k/a --rev 2", "required revision has been compacted");
     }
 
     fn leases(&self) {
@@ -173,7 +176,7 @@ impl Etcdctl {
         });
         self.out(&format!("lease revoke {id}"));
         assert_eq!(self.out("get leased"), "");
-        self.refuses(
+        self.rejects(
             &format!("put leased 1 --lease {id}"),
             "requested lease not found",
         );
@@ -244,7 +247,7 @@ impl Etcdctl {
             let status = self.json("endpoint status");
             (0..3).all(|at| status[at]["Status"]["leader"] == next)
         });
-        self.refuses("member remove 7777", "member not found");
+        self.rejects("member remove 7777", "member not found");
     }
 
     fn maintenance(&self, server: &Server) {
@@ -254,9 +257,9 @@ impl Etcdctl {
             self.out("defrag").matches("Finished defragmenting").count(),
             3
         );
-        let file = server.folder.path().join("saved");
-        let one = self.at(&server.address.to_string().into());
-        one.out(&format!("snapshot save {}", file.display()));
+        let file = server.directory.path().join("saved");
+        let single = self.at(&server.address.to_string().into());
+        single.out(&format!("snapshot save {}", file.display()));
         let saved = std::fs::read(file).expect("it is saved");
         assert!(
             saved.len() > 512 && saved.len() % 512 == 32,
@@ -276,12 +279,12 @@ impl Etcdctl {
         ] {
             self.out(line);
         }
-        self.refuses("put k/a 5", "user name is empty");
-        self.refuses("--user ann:his get k/a", "authentication failed");
+        self.rejects("put k/a 5", "user name is empty");
+        self.rejects("--user ann:his get k/a", "authentication failed");
         assert_eq!(self.out("--user ann:hers get k/a"), "k/a\n4");
-        self.refuses("--user ann:hers put k/a 5", "permission denied");
-        self.refuses("--user ann:hers get hashed", "permission denied");
-        self.refuses("--user ann:hers user list", "permission denied");
+        self.rejects("--user ann:hers put k/a 5", "permission denied");
+        self.rejects("--user ann:hers get hashed", "permission denied");
+        self.rejects("--user ann:hers user list", "permission denied");
         assert_eq!(self.out("--user root:secret user list"), "ann\nroot");
         let role = self.out("--user root:secret role get reader");
         assert!(role.contains("[k/, k0) (prefix k/)"), "{role}");
@@ -295,7 +298,10 @@ async fn check(test: &str, program: PathBuf) {
         return;
     };
     let servers = subject.start(3).await;
-    let endpoints: Vec<_> = servers.iter().map(|one| one.address.to_string()).collect();
+    let endpoints: Vec<_> = servers
+        .iter()
+        .map(|server| server.address.to_string())
+        .collect();
     let etcdctl = Etcdctl {
         program,
         endpoints: endpoints.join(","),

@@ -1,6 +1,6 @@
 //! The engine's interfaces to the same keys: gRPC, the JSON gateway, REST and the command line.
 
-use crate::server::{Program, Server, ask, get, named, put};
+use crate::server::{Program, Server, get, named, put, unary};
 use bytes::Bytes;
 use holdfast_etcd::{Call, Json, messages::*};
 use holdfast_fixtures::{ENGINE, Response, request};
@@ -24,13 +24,13 @@ fn parsed(response: &Response) -> Value {
 }
 
 /// Pieces that are special in URLs or JSON, or are not UTF-8, such as half an emoji.
-fn random_bytes(rng: &mut ChaCha8Rng, min_pieces: usize) -> Bytes {
-    let pieces: Vec<&[u8]> =
+fn random_bytes(rng: &mut ChaCha8Rng, min_fragments: usize) -> Bytes {
+    let fragments: Vec<&[u8]> =
         b"a,.,/,%,+, ,?,#,\",\\,\n,\0,\xff,\xc3\xbc,\xf0\x9f,\xed\xa0\xbd,\xf0\x9f\x98\x80"
             .split(|byte| *byte == b',')
             .collect();
-    let count = rng.random_range(min_pieces..5);
-    let chosen = (0..count).flat_map(|_| pieces.choose(rng).expect("a piece").to_vec());
+    let count = rng.random_range(min_fragments..5);
+    let chosen = (0..count).flat_map(|_| fragments.choose(rng).expect("a piece").to_vec());
     chosen.collect()
 }
 
@@ -59,7 +59,7 @@ async fn any_pair_written_through_one_interface_is_read_through_all() {
         let escaped: String = key.iter().map(|byte| format!("%{byte:02X}")).collect();
         let write = put(key.clone(), value.clone());
         if round % 3 == 0 {
-            ask(&channel, Call::PUT, &write).await.expect("a put");
+            unary(&channel, Call::PUT, &write).await.expect("a put");
         } else if round % 3 == 1 {
             parsed(&gateway(&server, "kv/put", &write.to_json().to_string()));
         } else {
@@ -67,7 +67,7 @@ async fn any_pair_written_through_one_interface_is_read_through_all() {
         }
 
         let read = get(key.clone());
-        let by_grpc = ask(&channel, Call::RANGE, &read).await.expect("a range");
+        let by_grpc = unary(&channel, Call::RANGE, &read).await.expect("a range");
         assert_eq!((&by_grpc.kvs[0].key, &by_grpc.kvs[0].value), (&key, &value));
         let by_gateway = parsed(&gateway(&server, "kv/range", &read.to_json().to_string()));
         assert_eq!(

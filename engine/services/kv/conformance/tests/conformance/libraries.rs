@@ -7,11 +7,11 @@ const PACKAGE: &str = env!("CARGO_MANIFEST_DIR");
 
 fn succeed(command: &mut Command) {
     let output = command.output().expect("it runs");
-    let (said, told) = (
+    let (stdout, stderr) = (
         String::from_utf8_lossy(&output.stdout),
         String::from_utf8_lossy(&output.stderr),
     );
-    assert!(output.status.success(), "{command:?}:\n{said}{told}");
+    assert!(output.status.success(), "{command:?}:\n{stdout}{stderr}");
 }
 
 async fn check(test: &str, command: &mut Command) {

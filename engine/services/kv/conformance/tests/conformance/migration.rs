@@ -1,6 +1,6 @@
 //! `engine kv migrate`, from a real etcd.
 
-use crate::server::{Program, Server, Watch, all_of, ask, named, put};
+use crate::server::{Program, Server, Watch, all_of, named, put, unary};
 use holdfast_etcd::{Call, messages::*};
 use holdfast_fixtures::{ENGINE, request};
 use holdfast_http::grpc::Channel;
@@ -22,7 +22,7 @@ async fn everything(channel: &Channel) -> (Vec<KeyValue>, i64) {
         range_end: vec![0].into(),
         ..RangeRequest::default()
     };
-    let response = ask(channel, Call::RANGE, &request).await.unwrap();
+    let response = unary(channel, Call::RANGE, &request).await.unwrap();
     (response.kvs, response.header.unwrap().revision)
 }
 
@@ -30,7 +30,7 @@ async fn everything(channel: &Channel) -> (Vec<KeyValue>, i64) {
 async fn fill(etcd: &Channel) {
     for (id, ttl) in [(LEASE, 600), (LEASE + 1, 700)] {
         let grant = LeaseGrantRequest { id, ttl };
-        ask(etcd, Call::LEASE_GRANT, &grant).await.unwrap();
+        unary(etcd, Call::LEASE_GRANT, &grant).await.unwrap();
     }
     for round in 0..40_u16 {
         let key = |number: u16| ((round * 10 + number) % 370).to_be_bytes().to_vec();
@@ -39,7 +39,7 @@ async fn fill(etcd: &Channel) {
             ..put(key(number), vec![0xff; usize::from(number) * 300])
         });
         let transaction = all_of(pairs.map(RequestOp::from).collect());
-        ask(etcd, Call::TXN, &transaction).await.unwrap();
+        unary(etcd, Call::TXN, &transaction).await.unwrap();
     }
 }
 
@@ -62,7 +62,9 @@ async fn keys_keep_their_revisions_and_leases() {
     assert_eq!(revision, old_revision + 1_000_000_000);
     for (id, ttl) in [(LEASE, 600), (LEASE + 1, 700)] {
         let request = LeaseTimeToLiveRequest { id, keys: false };
-        let lease = ask(&new, Call::LEASE_TIME_TO_LIVE, &request).await.unwrap();
+        let lease = unary(&new, Call::LEASE_TIME_TO_LIVE, &request)
+            .await
+            .unwrap();
         assert!(lease.granted_ttl == ttl && lease.ttl > 500, "{lease:?}");
     }
 
@@ -77,7 +79,7 @@ async fn keys_keep_their_revisions_and_leases() {
     assert_eq!(watch.next().await.compact_revision, revision);
 
     let revoke = LeaseId { id: LEASE };
-    ask(&new, Call::LEASE_REVOKE, &revoke).await.unwrap();
+    unary(&new, Call::LEASE_REVOKE, &revoke).await.unwrap();
     let without_lease = Vec::from_iter(keys.into_iter().filter(|kv| kv.lease == 0));
     assert_eq!(everything(&new).await, (without_lease, revision + 1));
     let again = migrate(&engine, &etcd, &node);

@@ -89,18 +89,18 @@ impl Program {
         let peers = free_ports(members);
         let spawn = |(at, port)| {
             // Memory spares the syncs.
-            let folder = TempDir::new_in("/dev/shm").or_else(|_| TempDir::new());
-            let folder = folder.expect("a folder");
-            let log = fs::File::create(folder.path().join("log")).expect("a file");
+            let directory = TempDir::new_in("/dev/shm").or_else(|_| TempDir::new());
+            let directory = directory.expect("a folder");
+            let log = fs::File::create(directory.path().join("log")).expect("a file");
             let mut command = self.command(at, port, &peers);
             command
-                .current_dir(&folder)
+                .current_dir(&directory)
                 .stdout(Stdio::null())
                 .stderr(log);
             Server {
                 child: command.spawn().expect("it starts"),
                 address: (Ipv4Addr::LOCALHOST, port).into(),
-                folder,
+                directory,
             }
         };
         let ports = free_ports(members).into_iter();
@@ -126,7 +126,7 @@ pub async fn subject(test: &str) -> Option<Server> {
 pub struct Server {
     child: Child,
     pub address: SocketAddr,
-    pub folder: TempDir,
+    pub directory: TempDir,
 }
 
 impl Server {
@@ -140,7 +140,7 @@ impl Server {
     }
 
     async fn probe(&self) -> Result<RangeResponse, Status> {
-        ask(&self.try_connect().await?, Call::RANGE, &get("a")).await
+        unary(&self.try_connect().await?, Call::RANGE, &get("a")).await
     }
 }
 
@@ -149,21 +149,21 @@ impl Drop for Server {
         let _ = self.child.kill();
         let _ = self.child.wait();
         if std::thread::panicking() {
-            let log = fs::read(self.folder.path().join("log")).unwrap_or_default();
+            let log = fs::read(self.directory.path().join("log")).unwrap_or_default();
             let end = &log[log.len().saturating_sub(1_500)..];
             println!("{}:\n{}", self.address, String::from_utf8_lossy(end));
         }
     }
 }
 
-pub async fn ask<Q: Message, A: Message + Default>(
+pub async fn unary<Q: Message, A: Message + Default>(
     channel: &Channel,
     call: Call<Q, A>,
     request: &Q,
 ) -> Result<A, Status> {
-    let answer = channel.call(call.method.path(), &request.encode_to_vec());
-    let answer = timeout(TIMEOUT, answer).await.expect("it answers");
-    Ok(A::decode(answer?).expect("the answer decodes"))
+    let response = channel.call(call.method.path(), &request.encode_to_vec());
+    let response = timeout(TIMEOUT, response).await.expect("it answers");
+    Ok(A::decode(response?).expect("the answer decodes"))
 }
 
 /// The next message of a stream that must go on.

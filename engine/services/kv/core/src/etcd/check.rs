@@ -93,7 +93,7 @@ impl<'a> Op<'a> {
 
     /// Calls `allow` for each permission that the request requires, in all branches.
     pub fn needs(self, allow: &mut impl FnMut(Need<'_>) -> Result<(), Error>) -> Result<(), Error> {
-        let (key, end, tells) = match self {
+        let (key, end, returns_previous) = match self {
             Op::Range(range) => return allow(Need::Read(&range.key, &range.range_end)),
             Op::Txn(txn) => {
                 for compare in &txn.compare {
@@ -110,15 +110,15 @@ impl<'a> Op<'a> {
         {
             allow(Need::Lease(*lease))?;
         }
-        match tells {
+        match returns_previous {
             true => allow(Need::Read(key, end)),
             false => Ok(()),
         }
     }
 
-    /// Rejects a request that is malformed, has more than `most` steps, or may change a key twice.
-    pub fn check(self, most: usize) -> Result<(), Error> {
-        self.check_form(most)?;
+    /// Rejects a request that is malformed, has more than `max_steps` steps, or may change a key twice.
+    pub fn check(self, max_steps: usize) -> Result<(), Error> {
+        self.check_form(max_steps)?;
         if let Op::Txn(txn) = self {
             Touched::of(&txn.success)?;
             Touched::of(&txn.failure)?;
@@ -126,7 +126,7 @@ impl<'a> Op<'a> {
         Ok(())
     }
 
-    fn check_form(self, most: usize) -> Result<(), Error> {
+    fn check_form(self, max_steps: usize) -> Result<(), Error> {
         match self {
             Op::Range(RangeRequest { key, .. })
             | Op::Put(PutRequest { key, .. })
@@ -145,7 +145,7 @@ impl<'a> Op<'a> {
             Op::Put(put) if put.ignore_lease && put.lease != 0 => Err(Error::LEASE_PROVIDED),
             Op::Txn(txn) => {
                 let own = (txn.compare.len().max(txn.success.len())).max(txn.failure.len());
-                let left = most.checked_sub(own).ok_or(Error::TOO_MANY_OPS)?;
+                let left = max_steps.checked_sub(own).ok_or(Error::TOO_MANY_OPS)?;
                 if txn.compare.iter().any(|compare| compare.key.is_empty()) {
                     return Err(Error::EMPTY_KEY);
                 }

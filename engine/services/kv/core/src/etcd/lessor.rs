@@ -22,7 +22,7 @@ pub struct Lessor {
 impl Lessor {
     /// Records new grants and renewals. `now` must be read after `leases`. Each TTL is extended by `drift_ppm`, since
     /// this clock may run fast.
-    pub fn look(&mut self, leases: &Leases, now: Duration, drift_ppm: u32) {
+    pub fn observe(&mut self, leases: &Leases, now: Duration, drift_ppm: u32) {
         if leases.last_stamp() < self.seen {
             return;
         }
@@ -41,7 +41,7 @@ impl Lessor {
         }
     }
 
-    /// Makes the next [`look`](Self::look) start every lease again, as after a restart of the node.
+    /// Makes the next [`observe`](Self::observe) start every lease again, as after a restart of the node.
     pub fn restart(&mut self) {
         self.seen = 0;
     }
@@ -57,13 +57,13 @@ impl Lessor {
         }
     }
 
-    /// Returns up to `most` expired leases, with their stamps. A lease stays due until it is removed or renewed.
-    pub fn due(&mut self, leases: &Leases, now: Duration, most: usize) -> Vec<(i64, u64)> {
+    /// Returns up to `limit` expired leases, with their stamps. A lease stays due until it is removed or renewed.
+    pub fn due(&mut self, leases: &Leases, now: Duration, limit: usize) -> Vec<(i64, u64)> {
         let (mut due, mut gone) = (Vec::new(), Vec::new());
         for (_, id) in self.queue.range(..=(now, i64::MAX)) {
             let stamp = self.ends[id].0;
             match leases.get(*id) {
-                _ if due.len() == most => break,
+                _ if due.len() == limit => break,
                 Some(_) => due.push((*id, stamp)),
                 // Another caller may have recorded a newer state.
                 None if stamp <= leases.last_stamp() => gone.push(*id),
@@ -79,10 +79,10 @@ impl Lessor {
         Some(self.ends.get(&id)?.1.saturating_sub(now))
     }
 
-    /// Returns the leases with more than `least` remaining, with their stamps and remaining seconds, rounded up.
-    pub fn long_lived(&self, now: Duration, least: Duration) -> Vec<(i64, u64, u64)> {
-        let late = self.queue.range((now + least, i64::MIN)..);
-        let told = late.map(|(end, id)| (*id, self.ends[id].0, (*end - now).as_secs() + 1));
-        told.collect()
+    /// Returns the leases with more than `min_remaining` remaining, with their stamps and remaining seconds, rounded up.
+    pub fn long_lived(&self, now: Duration, min_remaining: Duration) -> Vec<(i64, u64, u64)> {
+        let late = self.queue.range((now + min_remaining, i64::MIN)..);
+        let remaining = late.map(|(end, id)| (*id, self.ends[id].0, (*end - now).as_secs() + 1));
+        remaining.collect()
     }
 }

@@ -10,7 +10,7 @@
 
 use super::{
     check::{Need, Op},
-    users::{UserChange, Who},
+    users::{Principal, UserChange},
 };
 use crate::{Kv, budget::Budget, store::Card};
 use bytes::{Buf, BufMut, Bytes};
@@ -67,7 +67,7 @@ pub enum Action {
 
 #[derive(Debug)]
 pub struct Order {
-    who: Who,
+    principal: Principal,
     action: Action,
     request: Bytes,
 }
@@ -76,14 +76,14 @@ pub struct Order {
 #[derive(Clone, Debug, Default)]
 pub struct Applied {
     pub revision: u64,
-    pub answer: Bytes,
+    pub response: Bytes,
 }
 
 impl Order {
-    pub fn encode(who: &Who, action: &Action, request: &[u8]) -> Bytes {
+    pub fn encode(principal: &Principal, action: &Action, request: &[u8]) -> Bytes {
         let mut bytes = Vec::with_capacity(16 + request.len());
         bytes.push(MARK);
-        let mut bytes = postcard::to_extend(&(who, action), bytes).expect("it is plain data");
+        let mut bytes = postcard::to_extend(&(principal, action), bytes).expect("it is plain data");
         bytes.extend_from_slice(request);
         bytes.into()
     }
@@ -91,10 +91,10 @@ impl Order {
     /// Decodes an order. Returns `None` for anything else.
     pub fn decode(bytes: &Bytes) -> Option<Order> {
         let head = bytes.strip_prefix(&[MARK])?;
-        let ((who, action), request) = postcard::take_from_bytes(head).ok()?;
+        let ((principal, action), request) = postcard::take_from_bytes(head).ok()?;
         let request = bytes.slice(bytes.len() - request.len()..);
         Some(Order {
-            who,
+            principal,
             action,
             request,
         })
@@ -106,7 +106,7 @@ impl Applied {
         match outcome.try_get_u8() {
             Ok(0) if outcome.len() >= 8 => Ok(Applied {
                 revision: outcome.get_u64_le(),
-                answer: outcome,
+                response: outcome,
             }),
             code => {
                 let text = String::from_utf8_lossy(&outcome).into_owned();
@@ -124,9 +124,9 @@ pub fn read<M: Message + Default>(bytes: &Bytes) -> Result<M, Error> {
     })
 }
 
-fn write(answer: &impl Message, out: &mut Vec<u8>) {
-    out.reserve(answer.encoded_len());
-    answer.encode_raw(out);
+fn write(response: &impl Message, out: &mut Vec<u8>) {
+    out.reserve(response.encoded_len());
+    response.encode_raw(out);
 }
 
 impl Kv {
@@ -142,31 +142,31 @@ impl Kv {
     }
 
     fn act(&mut self, order: Order, out: &mut Vec<u8>) -> Result<(), Error> {
-        let (who, request) = (&order.who, &order.request);
+        let (principal, request) = (&order.principal, &order.request);
         match order.action {
             Action::Put => {
                 let put = read(request)?;
-                self.admit(who, Op::Put(&put))?;
-                write(&self.answer_put(&put)?, out);
+                self.admit(principal, Op::Put(&put))?;
+                write(&self.execute_put(&put)?, out);
             }
             Action::Delete => {
                 let delete = read(request)?;
-                self.admit(who, Op::Delete(&delete))?;
-                write(&self.answer_delete(&delete)?, out);
+                self.admit(principal, Op::Delete(&delete))?;
+                write(&self.execute_delete(&delete)?, out);
             }
             Action::Txn => {
                 let txn = read(request)?;
-                self.admit(who, Op::Txn(&txn))?;
-                write(&self.answer_txn(&txn, Budget::of_order())?, out);
+                self.admit(principal, Op::Txn(&txn))?;
+                write(&self.execute_txn(&txn, Budget::of_order())?, out);
             }
             Action::Compact { revision } => {
                 let all = Bytes::from_static(&[0]);
-                self.allow(who, Need::Write(&all, &all))?;
+                self.allow(principal, Need::Write(&all, &all))?;
                 self.raise_floor(revision)?;
             }
             Action::Sweep { changes } => self.sweep(changes as usize),
             Action::Users(change) => {
-                self.metadata.users.check_root(who)?;
+                self.metadata.users.check_root(principal)?;
                 Arc::make_mut(&mut self.metadata.users).apply(change)?;
             }
             Action::Card { node, card } => {
@@ -177,7 +177,7 @@ impl Kv {
                 kind,
                 is_raised,
             } => {
-                self.metadata.users.check_root(who)?;
+                self.metadata.users.check_root(principal)?;
                 write(&self.set_alarm((node, kind), is_raised), out);
             }
             Action::Import {
@@ -189,20 +189,25 @@ impl Kv {
                 let RangeResponse { kvs, .. } = read(request)?;
                 self.import(after, revision, &leases, &kvs)?;
             }
-            action => self.act_on_leases(who, action, out)?,
+            action => self.act_on_leases(principal, action, out)?,
         }
         Ok(())
     }
 
-    fn act_on_leases(&mut self, who: &Who, action: Action, out: &mut Vec<u8>) -> Result<(), Error> {
-        self.metadata.users.check_known(who)?;
+    fn act_on_leases(
+        &mut self,
+        principal: &Principal,
+        action: Action,
+        out: &mut Vec<u8>,
+    ) -> Result<(), Error> {
+        self.metadata.users.check_known(principal)?;
         match action {
             Action::Grant { id, ttl } => {
                 self.check_space()?;
                 self.metadata.leases.grant(id, ttl)?;
             }
             Action::Revoke { id } => {
-                self.allow(who, Need::Lease(id))?;
+                self.allow(principal, Need::Lease(id))?;
                 self.revoke(id)?;
             }
             Action::Renew(ids) => {
@@ -225,7 +230,7 @@ impl Kv {
 
     fn set_alarm(&mut self, alarm: (u64, i32), is_raised: bool) -> AlarmResponse {
         let alarms = Arc::make_mut(&mut self.metadata.alarms);
-        let is_told = match is_raised {
+        let is_reported = match is_raised {
             true => alarms.insert(alarm) | true,
             false => alarms.remove(&alarm),
         };
@@ -235,7 +240,7 @@ impl Kv {
         };
         AlarmResponse {
             header: None,
-            alarms: is_told.then_some(alarm).into_iter().collect(),
+            alarms: is_reported.then_some(alarm).into_iter().collect(),
         }
     }
 
@@ -252,7 +257,7 @@ impl Kv {
 
     /// Checks a request's well-formedness, the alarms, and the user's permissions. Logged requests are validated again,
     /// because changing a key twice would corrupt the store.
-    fn admit(&self, who: &Who, op: Op<'_>) -> Result<(), Error> {
+    fn admit(&self, principal: &Principal, op: Op<'_>) -> Result<(), Error> {
         op.check(usize::MAX)?;
         if self.has_alarm(AlarmType::CORRUPT) {
             return Err(Error::CORRUPT);
@@ -260,20 +265,20 @@ impl Kv {
         if !op.all(&mut |step| !matches!(step, Op::Put(_))) {
             self.check_space()?;
         }
-        self.allow_all(who, op)
+        self.allow_all(principal, op)
     }
 
     /// Rejects a user who lacks any permission that a request requires.
     #[doc(hidden)]
-    pub fn allow_all(&self, who: &Who, op: Op<'_>) -> Result<(), Error> {
-        self.metadata.users.check_known(who)?;
-        op.needs(&mut |need| self.allow(who, need))
+    pub fn allow_all(&self, principal: &Principal, op: Op<'_>) -> Result<(), Error> {
+        self.metadata.users.check_known(principal)?;
+        op.needs(&mut |need| self.allow(principal, need))
     }
 
     /// Rejects a user who lacks a permission.
     #[doc(hidden)]
-    pub fn allow(&self, who: &Who, need: Need<'_>) -> Result<(), Error> {
-        let Some(rights) = self.metadata.users.rights(who)? else {
+    pub fn allow(&self, principal: &Principal, need: Need<'_>) -> Result<(), Error> {
+        let Some(rights) = self.metadata.users.rights(principal)? else {
             return Ok(());
         };
         match self.has_right(need, &|kind, keys| rights.cover(kind, keys)) {

@@ -5,7 +5,7 @@ mod files;
 use super::{
     lessor::Lessor,
     order::{Action, Applied, Order},
-    users::{Grant, UserChange, Users, Who},
+    users::{Grant, Principal, UserChange, Users},
 };
 use crate::{KeyRange, Kv, KvCommand, budget::Budget};
 use bytes::Bytes;
@@ -24,7 +24,7 @@ fn apply(store: &mut Kv, payload: &Bytes) -> Bytes {
 }
 
 fn obey(store: &mut Kv, action: Action, request: &impl Message) -> Result<Applied, Error> {
-    let order = Order::encode(&Who::Node, &action, &request.encode_to_vec());
+    let order = Order::encode(&Principal::Node, &action, &request.encode_to_vec());
     Applied::decode(apply(store, &order))
 }
 
@@ -38,7 +38,7 @@ fn put(key: u8, lease: i64) -> PutRequest {
 }
 
 fn snapshot(store: &Kv) -> Vec<u8> {
-    store.snapshot_pieces().flatten().collect()
+    store.snapshot_chunks().flatten().collect()
 }
 
 fn everything(store: &Kv, revision: i64) -> Result<RangeResponse, Error> {
@@ -48,7 +48,7 @@ fn everything(store: &Kv, revision: i64) -> Result<RangeResponse, Error> {
         revision,
         ..RangeRequest::default()
     };
-    store.answer_range(&request, &mut Budget::unlimited())
+    store.execute_range(&request, &mut Budget::unlimited())
 }
 
 /// Carries out the order that three numbers stand for.
@@ -78,7 +78,7 @@ fn play(store: &mut Kv, (kind, key, lease): (u8, u8, i64)) -> Result<(u64, Bytes
         6 => obey(store, Action::Revoke { id: lease }, &Empty {}),
         _ => obey(store, Action::Compact { revision }, &Empty {}),
     };
-    applied.map(|applied| (applied.revision, applied.answer))
+    applied.map(|applied| (applied.revision, applied.response))
 }
 
 proptest! {
@@ -135,7 +135,7 @@ fn the_snapshot_stays_that_of_version_one_until_the_first_order() {
 fn a_transaction_over_its_budget_leaves_nothing() {
     let mut store = Kv::new();
     for key in 0..4 {
-        store.answer_put(&put(key, 0)).expect("put");
+        store.execute_put(&put(key, 0)).expect("put");
     }
     let all = RangeRequest {
         key: "a".into(),
@@ -147,7 +147,7 @@ fn a_transaction_over_its_budget_leaves_nothing() {
         ..TxnRequest::default()
     };
     let before = snapshot(&store);
-    assert!(store.answer_txn(&txn, Budget::within(3, 1000)).is_err());
+    assert!(store.execute_txn(&txn, Budget::within(3, 1000)).is_err());
     assert_eq!((snapshot(&store), store.key_count()), (before, 4));
 }
 
@@ -155,7 +155,7 @@ fn a_transaction_over_its_budget_leaves_nothing() {
 fn a_late_expiry_keeps_a_lease_that_was_renewed() {
     let (mut store, mut lessor, at) = (Kv::new(), Lessor::default(), Duration::from_secs);
     store.metadata.leases.grant(1, 10).expect("granted");
-    lessor.look(&store.metadata.leases, at(100), 1_000);
+    lessor.observe(&store.metadata.leases, at(100), 1_000);
     assert_eq!(
         lessor.due(&store.metadata.leases, at(110), 9),
         [],
@@ -164,7 +164,7 @@ fn a_late_expiry_keeps_a_lease_that_was_renewed() {
     let due = lessor.due(&store.metadata.leases, at(111), 9);
     store.metadata.leases.renew(1);
     store.expire(due[0].0, due[0].1);
-    lessor.look(&store.metadata.leases, at(112), 0);
+    lessor.observe(&store.metadata.leases, at(112), 0);
     assert_eq!(lessor.due(&store.metadata.leases, at(121), 9), []);
     let due = lessor.due(&store.metadata.leases, at(122), 9);
     store.expire(due[0].0, due[0].1);
@@ -176,12 +176,12 @@ fn a_restart_goes_on_from_the_last_checkpoint() {
     let (mut store, mut lessor, at) = (Kv::new(), Lessor::default(), Duration::from_secs);
     let leases = &mut store.metadata.leases;
     leases.grant(1, 3_600).expect("granted");
-    lessor.look(leases, at(0), 0);
+    lessor.observe(leases, at(0), 0);
     for (id, stamp, left) in lessor.long_lived(at(3_000), at(300)) {
         leases.checkpoint(id, stamp, left);
     }
     let mut restarted = Lessor::default();
-    restarted.look(leases, at(0), 0);
+    restarted.observe(leases, at(0), 0);
     assert_eq!(restarted.left(1, at(0)), Some(at(601)));
 }
 
@@ -202,8 +202,8 @@ fn ranges_of_several_roles_cover_what_they_leave_no_gap_in() {
         change(UserChange::Permit("r".into(), Grant { kind, key, end }));
     }
     change(UserChange::Enable);
-    let who = Who::User("u".into(), users.users["u"].epoch);
-    let rights = users.rights(&who).expect("known").expect("not root");
+    let principal = Principal::User("u".into(), users.users["u"].epoch);
+    let rights = users.rights(&principal).expect("known").expect("not root");
     for (keys, reads, writes) in [
         (KeyRange::between("b", "e"), true, false),
         (KeyRange::prefix("d"), true, true),

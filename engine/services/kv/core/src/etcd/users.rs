@@ -15,7 +15,7 @@ const ROOT: &str = "root";
 
 /// The principal that makes a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Who {
+pub enum Principal {
     /// A client without a token.
     Anonymous,
     /// The node itself, or a client whose API key the node has checked.
@@ -102,12 +102,12 @@ impl Rights<'_> {
         ranges.sort_by(|a, b| a.start().cmp(b.start()));
         let mut reached = keys.start();
         // Keys are never empty, so clamp the start to the smallest possible key.
-        let least = Bytes::from_static(&[0]);
-        reached = reached.max(&least);
+        let min_key = Bytes::from_static(&[0]);
+        reached = reached.max(&min_key);
         for range in ranges.iter() {
             if range.contains(reached) {
                 match range.end() {
-                    Some(end) if keys.end().is_none_or(|wanted| end < wanted) => reached = end,
+                    Some(end) if keys.end().is_none_or(|needed| end < needed) => reached = end,
                     _ => return true,
                 }
             }
@@ -123,12 +123,12 @@ impl Users {
     }
 
     /// Returns a principal's permissions, or `None` if it has full access.
-    pub fn rights(&self, who: &Who) -> Result<Option<Rights<'_>>, Error> {
-        match who {
-            Who::Node => Ok(None),
-            Who::Anonymous if !self.is_on => Ok(None),
-            Who::Anonymous => Err(Error::USER_EMPTY),
-            Who::User(name, epoch) => {
+    pub fn rights(&self, principal: &Principal) -> Result<Option<Rights<'_>>, Error> {
+        match principal {
+            Principal::Node => Ok(None),
+            Principal::Anonymous if !self.is_on => Ok(None),
+            Principal::Anonymous => Err(Error::USER_EMPTY),
+            Principal::User(name, epoch) => {
                 let user = self.users.get(name).filter(|user| user.epoch == *epoch);
                 let user = user.ok_or(Error::INVALID_TOKEN)?;
                 Ok((self.is_on && !user.roles.contains(ROOT)).then_some(Rights(self, user)))
@@ -136,25 +136,25 @@ impl Users {
         }
     }
 
-    pub fn check_known(&self, who: &Who) -> Result<(), Error> {
-        self.rights(who).map(drop)
+    pub fn check_known(&self, principal: &Principal) -> Result<(), Error> {
+        self.rights(principal).map(drop)
     }
 
-    pub fn check_root(&self, who: &Who) -> Result<(), Error> {
-        let rights = self.rights(who)?;
+    pub fn check_root(&self, principal: &Principal) -> Result<(), Error> {
+        let rights = self.rights(principal)?;
         rights.map_or(Ok(()), |_| Err(Error::PERMISSION_DENIED))
     }
 
     /// Whether an existing watcher may continue. A password change does not cancel it.
-    pub fn may_watch(&self, who: &Who, keys: &KeyRange) -> bool {
-        let renewed = match who {
-            Who::User(name, _) => self
+    pub fn may_watch(&self, principal: &Principal, keys: &KeyRange) -> bool {
+        let renewed = match principal {
+            Principal::User(name, _) => self
                 .users
                 .get(name)
-                .map(|u| Who::User(name.clone(), u.epoch)),
+                .map(|u| Principal::User(name.clone(), u.epoch)),
             _ => None,
         };
-        let rights = self.rights(renewed.as_ref().unwrap_or(who));
+        let rights = self.rights(renewed.as_ref().unwrap_or(principal));
         rights.is_ok_and(|rights| rights.is_none_or(|own| own.cover(PermissionType::READ, keys)))
     }
 

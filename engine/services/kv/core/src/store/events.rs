@@ -49,10 +49,10 @@ impl Lent {
         let (mut end, mut new) = (self, Box::new((revisions, Lent::default())));
         loop {
             let set = end.0.set(new);
-            let (kept, next) = &**end.0.get().expect("it is set");
+            let (stored, next) = &**end.0.get().expect("it is set");
             match set {
-                Ok(()) => return kept,
-                Err(refused) => (end, new) = (next, refused),
+                Ok(()) => return stored,
+                Err(rejected) => (end, new) = (next, rejected),
             }
         }
     }
@@ -63,7 +63,7 @@ impl Kv {
     /// never split). It may end earlier if it has to read files.
     pub fn events(&self, range: &KeyRange, from: u64, limit: usize) -> Result<Events, KvError> {
         let mut revisions: Vec<(u64, Vec<Event>)> = Vec::new();
-        let next = self.tell(range, from, limit, |revision, change| {
+        let next = self.visit_page(range, from, limit, |revision, change| {
             let event = match &change.stored {
                 Some(stored) => Event::Put(stored.pair(&change.key, revision)),
                 None => Event::Delete {
@@ -86,37 +86,37 @@ impl Kv {
         range: &KeyRange,
         from: u64,
         limit: usize,
-        mut tell: impl FnMut(u64, &'a Bytes, Option<&'a Bytes>),
+        mut visit: impl FnMut(u64, &'a Bytes, Option<&'a Bytes>),
     ) -> Result<u64, KvError> {
-        let mut tell = |revision, change: &'a Change| {
+        let mut visit = |revision, change: &'a Change| {
             let value = change.stored.as_ref().map(|stored| &stored.value);
-            tell(revision, &change.key, value);
+            visit(revision, &change.key, value);
         };
         if self.older.as_ref().is_none_or(|older| from > older.end()) {
             let changes = self.memory.changes.range(from..);
             let changes = changes.map(|(at, changes)| (*at, changes.iter()));
-            return self.select(changes, range, (from, limit), tell);
+            return self.select(changes, range, (from, limit), visit);
         }
         let mut read = Vec::new();
-        let next = self.tell(range, from, limit, |at, change| {
+        let next = self.visit_page(range, from, limit, |at, change| {
             read.push((at, Arc::from([change.clone()])));
         })?;
         let read = self.lent.keep(read).iter();
-        read.for_each(|(at, changes)| tell(*at, &changes[0]));
+        read.for_each(|(at, changes)| visit(*at, &changes[0]));
         Ok(next)
     }
 
-    fn tell(
+    fn visit_page(
         &self,
         range: &KeyRange,
         from: u64,
         limit: usize,
-        mut tell: impl FnMut(u64, &Change),
+        mut visit: impl FnMut(u64, &Change),
     ) -> Result<u64, KvError> {
         let changes = self.changes_from(from.max(self.compact_revision()));
         let changes = changes.map(|(at, all)| (at, (0..all.len()).map(move |n| all[n].clone())));
         self.select(changes, range, (from, limit), |at, change| {
-            tell(at, &change)
+            visit(at, &change)
         })
     }
 
@@ -126,7 +126,7 @@ impl Kv {
         changes: impl Iterator<Item = (u64, impl Iterator<Item = C>)>,
         range: &KeyRange,
         (from, limit): (u64, usize),
-        mut tell: impl FnMut(u64, C),
+        mut visit: impl FnMut(u64, C),
     ) -> Result<u64, KvError> {
         if from < self.compact_revision() {
             return Err(KvError::Compacted {
@@ -134,9 +134,9 @@ impl Kv {
                 compact_revision: self.compact_revision(),
             });
         }
-        let (mut told, mut scanned) = (0, 0);
+        let (mut visited, mut scanned) = (0, 0);
         for (revision, changes) in changes {
-            if told >= limit || scanned >= SCANNED_BYTES {
+            if visited >= limit || scanned >= SCANNED_BYTES {
                 return Ok(revision);
             }
             for change in changes {
@@ -146,11 +146,11 @@ impl Kv {
                 if !range.contains(&change.borrow().key) {
                     continue;
                 }
-                if told >= limit && planted!(self.mutant, RevisionCut) {
+                if visited >= limit && planted!(self.mutant, RevisionCut) {
                     return Ok(revision + 1);
                 }
-                told += 1;
-                tell(revision, change);
+                visited += 1;
+                visit(revision, change);
             }
         }
         if planted!(self.mutant, FutureWatchGoesBack) {

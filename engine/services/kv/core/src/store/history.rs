@@ -42,14 +42,14 @@ impl Kv {
     }
 
     /// Returns the first revision whose compaction discards at least `versions` old versions and all history before
-    /// `least`. Stops early after about `changes` changes, since the compaction must scan them.
+    /// `min_revision`. Stops early after about `changes` changes, since the compaction must scan them.
     #[doc(hidden)]
-    pub fn revision_freeing(&self, versions: u64, least: u64, changes: usize) -> u64 {
+    pub fn revision_freeing(&self, versions: u64, min_revision: u64, changes: usize) -> u64 {
         let (mut freed, mut seen, mut found) = (0, 0, self.revision);
         self.visit_marks(self.compact_revision, |at, marks| {
             if at > self.compact_revision {
                 freed += marks.iter().filter(|mark| mark.replaced.is_some()).count() as u64;
-                if freed >= versions && at >= least || seen >= changes {
+                if freed >= versions && at >= min_revision || seen >= changes {
                     found = at;
                     return ControlFlow::Break(());
                 }
@@ -62,13 +62,13 @@ impl Kv {
         found
     }
 
-    /// Counts the changes after a revision, and stops at about `most`.
+    /// Counts the changes after a revision, and stops at about `limit`.
     #[doc(hidden)]
-    pub fn changes_after(&self, revision: u64, most: u64) -> u64 {
+    pub fn changes_after(&self, revision: u64, limit: u64) -> u64 {
         let mut count = 0;
         self.visit_marks(self.compact_revision.max(revision + 1), |_, marks| {
             count += marks.len() as u64;
-            match count < most {
+            match count < limit {
                 true => ControlFlow::Continue(()),
                 false => ControlFlow::Break(()),
             }

@@ -1,9 +1,9 @@
 //! Adds the keys of another store with their original revisions, so that compare-and-swap and locks keep working.
 
-use super::{Batch, Kv, Look, Stored, lookup::NOW};
+use super::{Batch, Kv, SearchScope, Stored, lookup::NOW};
 use crate::etcd::{
     order::{Action, Order},
-    users::Who,
+    users::Principal,
 };
 use bytes::Bytes;
 use holdfast_etcd::{
@@ -36,7 +36,7 @@ impl Kv {
             revision: MAX_REVISION.min(self.revision + revisions),
             leases: Vec::new(),
         };
-        let encode = |action| Order::encode(&Who::Node, &action, &[]);
+        let encode = |action| Order::encode(&Principal::Node, &action, &[]);
         disarm.chain([import]).map(encode).collect()
     }
 
@@ -65,7 +65,7 @@ impl Kv {
         for (id, ttl) in leases {
             self.metadata.leases.set(*id, *ttl);
         }
-        for kvs in kvs.chunk_by(|one, other| one.mod_revision == other.mod_revision) {
+        for kvs in kvs.chunk_by(|left, other| left.mod_revision == other.mod_revision) {
             let mut batch = Batch::new(kvs[0].mod_revision as u64);
             for kv in kvs {
                 let stored = Stored {
@@ -74,8 +74,9 @@ impl Kv {
                     version: kv.version as u64,
                     lease: kv.lease,
                 };
-                let change =
-                    self.record(&kv.key, batch.revision, Look::Everywhere, |_| Some(stored));
+                let change = self.record(&kv.key, batch.revision, SearchScope::Everywhere, |_| {
+                    Some(stored)
+                });
                 batch.changes.push(change);
             }
             self.commit(batch);

@@ -1,7 +1,7 @@
 //! Leases as replicated state. This state has no clock: each node's [`Lessor`](crate::etcd::lessor::Lessor) tracks the
 //! deadlines.
 
-use super::{Batch, Kv, Look, lookup::NOW};
+use super::{Batch, Kv, SearchScope, lookup::NOW};
 use crate::EtcdMutant;
 use bytes::Bytes;
 use holdfast_etcd::Error;
@@ -145,7 +145,7 @@ impl Kv {
         leases.by_stamp.remove(&lease.stamp);
         let mut batch = Batch::new(self.revision + 1);
         for key in &lease.keys {
-            self.remove(key, Look::Everywhere, &mut batch);
+            self.remove(key, SearchScope::Everywhere, &mut batch);
         }
         self.commit(batch);
         Ok(())

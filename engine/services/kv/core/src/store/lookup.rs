@@ -35,7 +35,7 @@ impl<'a> Walker<'a> {
         }
     }
 
-    fn kept_key(&mut self) -> Option<Cow<'a, Bytes>> {
+    fn owned_key(&mut self) -> Option<Cow<'a, Bytes>> {
         match self {
             Walker::Memory(_, indexes) => indexes.peek().map(|(key, _)| Cow::Borrowed(*key)),
             Walker::File(cursor) => cursor.key().map(Bytes::copy_from_slice).map(Cow::Owned),
@@ -115,8 +115,10 @@ impl Kv {
         std::iter::from_fn(move || {
             loop {
                 let keys = walkers.iter_mut().enumerate();
-                let (_, newest) = keys.filter_map(|(at, one)| Some((one.key()?, at))).min()?;
-                let key = walkers[newest].kept_key()?;
+                let (_, newest) = keys
+                    .filter_map(|(at, walker)| Some((walker.key()?, at)))
+                    .min()?;
+                let key = walkers[newest].owned_key()?;
                 let (last, mut found) = walkers[newest].pass(&key, revision);
                 for walker in &mut walkers[newest + 1..] {
                     if walker.key() == Some(&key) {
@@ -138,22 +140,22 @@ impl Kv {
         let latest = self.memory.changes.range(first..);
         let latest = latest.map(|(at, changes)| (*at, changes.clone()));
         let latest = latest.filter_map(|revision| match self.older {
-            Some(_) => self.kept_of(revision),
+            Some(_) => self.retained_changes(revision),
             None => Some(revision),
         });
         older.into_iter().flatten().chain(latest)
     }
 
     /// Returns the changes of a revision that have survived compaction, if any.
-    pub(super) fn kept_of(&self, (at, changes): Revision) -> Option<Revision> {
+    pub(super) fn retained_changes(&self, (at, changes): Revision) -> Option<Revision> {
         if at >= self.compact_revision {
             return Some((at, changes));
         }
-        let kept = changes
+        let retained = changes
             .iter()
             .filter(|change| self.is_shown(change, at, self.compact_revision));
-        let kept: Arc<[Change]> = kept.cloned().collect();
-        (!kept.is_empty()).then_some((at, kept))
+        let retained: Arc<[Change]> = retained.cloned().collect();
+        (!retained.is_empty()).then_some((at, retained))
     }
 
     /// Whether this change, made at revision `at`, is visible to a read at `revision`.

@@ -64,7 +64,7 @@ impl Memory {
         }
         let newer = match index.past.binary_search(&revision) {
             Ok(exact) => exact + 1,
-            Err(place) => place,
+            Err(position) => position,
         };
         let at = *index.past.get(newer.checked_sub(1)?)?;
         let changes = self.changes.get(&at).expect("an indexed version is kept");
@@ -110,10 +110,10 @@ impl Memory {
         }
         for (at, keys) in in_part {
             let changes = self.changes.remove(&at).expect("it was put back");
-            let kept = changes.iter().filter(|change| !keys.contains(&change.key));
-            let kept: Arc<[Change]> = kept.cloned().collect();
-            if !kept.is_empty() {
-                self.changes.insert(at, kept);
+            let retained = changes.iter().filter(|change| !keys.contains(&change.key));
+            let retained: Arc<[Change]> = retained.cloned().collect();
+            if !retained.is_empty() {
+                self.changes.insert(at, retained);
             }
         }
     }

@@ -43,8 +43,8 @@ pub(super) fn header(revision: u64) -> Option<ResponseHeader> {
 }
 
 fn passes(request: &RangeRequest, pair: &Pair<'_>) -> bool {
-    let within = |revision: u64, least: i64, most: i64| {
-        revision as i64 >= least && (most == 0 || revision as i64 <= most)
+    let within = |revision: u64, min: i64, max: i64| {
+        revision as i64 >= min && (max == 0 || revision as i64 <= max)
     };
     let created = (request.min_create_revision, request.max_create_revision);
     within(
@@ -73,7 +73,7 @@ fn needed(request: &RangeRequest) -> usize {
 }
 
 fn relates(compare: &Compare, pair: &KeyValue) -> bool {
-    let number = |own: i64, given: Option<i64>| own.cmp(&given.unwrap_or(0));
+    let number = |own: i64, operand: Option<i64>| own.cmp(&operand.unwrap_or(0));
     let ordering = match compare.target {
         CompareTarget::VERSION => number(pair.version, compare.version),
         CompareTarget::CREATE => number(pair.create_revision, compare.create_revision),
@@ -93,23 +93,23 @@ fn relates(compare: &Compare, pair: &KeyValue) -> bool {
 
 impl Kv {
     /// Visits the keys of a range that exist at a revision.
-    pub(super) fn each<'a>(
+    pub(super) fn for_each_pair<'a>(
         &'a self,
         (key, end): (&'a Bytes, &Bytes),
         revision: u64,
         budget: &mut Budget,
         mut visit: impl FnMut(Pair<'a>, &mut Budget) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        let mut look = |pair: Option<Pair<'a>>| {
-            budget.look().map_err(|_| TOO_MUCH)?;
+        let mut scan = |pair: Option<Pair<'a>>| {
+            budget.charge_scan().map_err(|_| TOO_MUCH)?;
             pair.map_or(Ok(()), |pair| visit(pair, budget))
         };
         if !end.is_empty() {
-            return self.walk(&span(key, end), revision).try_for_each(look);
+            return self.walk(&span(key, end), revision).try_for_each(scan);
         }
         match self.find(key, NOW).filter(|last| self.is_known(last)) {
-            Some(last) if last.modified <= revision => look(last.of(Cow::Borrowed(key))),
-            Some(_) => look(self.pair_at(key, revision)),
+            Some(last) if last.modified <= revision => scan(last.of(Cow::Borrowed(key))),
+            Some(_) => scan(self.pair_at(key, revision)),
             None => Ok(()),
         }
     }
@@ -147,7 +147,7 @@ impl Kv {
     /// Executes a range request; the response has no header. Values are read only once the response is known to fit the
     /// budget.
     #[doc(hidden)]
-    pub fn answer_range(
+    pub fn execute_range(
         &self,
         request: &RangeRequest,
         budget: &mut Budget,
@@ -156,14 +156,14 @@ impl Kv {
         // In a transaction, the index reflects the earlier steps.
         let revision = match request.revision {
             ..=0 => NOW,
-            asked => asked as u64,
+            requested => requested as u64,
         };
         let limit = Some(request.limit).filter(|limit| *limit > 0);
         let limit = limit.map_or(usize::MAX, |limit| limit as usize);
-        let (needed, mut answer) = (needed(request), RangeResponse::default());
+        let (needed, mut response) = (needed(request), RangeResponse::default());
         let (keys, mut pairs) = ((&request.key, &request.range_end), Vec::new());
-        self.each(keys, revision, budget, |pair, budget| {
-            answer.count += 1;
+        self.for_each_pair(keys, revision, budget, |pair, budget| {
+            response.count += 1;
             if pairs.len() < needed && passes(request, &pair) {
                 pairs.push(pair);
             }
@@ -175,7 +175,7 @@ impl Kv {
             has_room.then_some(()).ok_or(TOO_MUCH)
         })?;
         self.sort(request, &mut pairs);
-        answer.more = pairs.len() > limit;
+        response.more = pairs.len() > limit;
         pairs.truncate(limit);
         for pair in &pairs {
             let bytes = if request.keys_only {
@@ -183,21 +183,21 @@ impl Kv {
             } else {
                 pair.bytes()
             };
-            budget.tell_message(bytes).map_err(|_| TOO_MUCH)?;
+            budget.charge_message(bytes).map_err(|_| TOO_MUCH)?;
         }
         let message = |pair: Pair<'_>| match request.keys_only {
             true => pair.message(Bytes::new()),
             false => self.message(pair),
         };
-        answer.kvs = pairs.into_iter().map(message).collect();
-        Ok(answer)
+        response.kvs = pairs.into_iter().map(message).collect();
+        Ok(response)
     }
 
     /// Whether a comparison holds for all its keys. If no key exists, numeric targets compare as zero and value
     /// comparisons fail.
     pub(super) fn is_true(&self, compare: &Compare, budget: &mut Budget) -> Result<bool, Error> {
         let (keys, mut holds) = ((&compare.key, &compare.range_end), None);
-        self.each(keys, NOW, budget, |pair, _| {
+        self.for_each_pair(keys, NOW, budget, |pair, _| {
             if holds != Some(false) {
                 let pair = match compare.target {
                     CompareTarget::VALUE => self.message(pair),

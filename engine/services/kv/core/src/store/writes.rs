@@ -1,7 +1,7 @@
 //! Puts, deletes and nested transactions, with etcd's semantics.
 
 use super::{
-    Batch, Kv, Look,
+    Batch, Kv, SearchScope,
     lookup::NOW,
     reads::{TOO_MUCH, header},
 };
@@ -20,7 +20,7 @@ const CHEAP_STEPS: usize = 8;
 
 /// The branches that a transaction takes, and their steps. All comparisons are evaluated before the first step.
 #[derive(Default)]
-struct Course<'a> {
+struct Plan<'a> {
     verdicts: Vec<bool>,
     steps: Vec<Op<'a>>,
 }
@@ -41,13 +41,13 @@ impl Kv {
     ) -> Result<T, Error> {
         let mut batch = Batch::new(self.revision + 1);
         batch.budget = budget;
-        let answer = work(self, &mut batch)?;
+        let output = work(self, &mut batch)?;
         self.commit(batch);
-        Ok(answer)
+        Ok(output)
     }
 
     /// Executes a standalone put. A large value remains a slice of its log entry.
-    pub(crate) fn answer_put(&mut self, request: &PutRequest) -> Result<PutResponse, Error> {
+    pub(crate) fn execute_put(&mut self, request: &PutRequest) -> Result<PutResponse, Error> {
         self.check_lease(request)?;
         self.check_present(request)?;
         let value = match request.value.len() >= SHARED_BYTES.max(8 * request.key.len()) {
@@ -59,7 +59,7 @@ impl Kv {
         })
     }
 
-    pub(crate) fn answer_delete(
+    pub(crate) fn execute_delete(
         &mut self,
         request: &DeleteRangeRequest,
     ) -> Result<DeleteRangeResponse, Error> {
@@ -70,56 +70,56 @@ impl Kv {
 
     /// Executes a transaction atomically.
     #[doc(hidden)]
-    pub fn answer_txn(
+    pub fn execute_txn(
         &mut self,
         request: &TxnRequest,
         mut budget: Budget,
     ) -> Result<TxnResponse, Error> {
-        let mut course = Course::default();
-        self.plot(request, &mut budget, &mut course)?;
-        for step in &course.steps {
+        let mut plan = Plan::default();
+        self.plot(request, &mut budget, &mut plan)?;
+        for step in &plan.steps {
             if let Op::Put(put) = step {
                 self.check_present(put)?;
                 self.check_lease(put)?;
             }
         }
         let fails_late = planted!(self.etcd_mutant, EtcdMutant::TxnFailsLate);
-        for step in course.steps.iter().filter(|_| !fails_late) {
+        for step in plan.steps.iter().filter(|_| !fails_late) {
             if let Op::Range(range) = step {
                 self.check_readable(range.revision)?;
             }
         }
         // A put without `prev_kv` consumes no budget.
         let is_free = |step: &Op<'_>| matches!(step, Op::Put(put) if !put.prev_kv);
-        let is_cheap = course.steps.len() <= CHEAP_STEPS && course.steps.iter().all(Op::is_single)
-            || course.steps.iter().all(is_free);
+        let is_cheap = plan.steps.len() <= CHEAP_STEPS && plan.steps.iter().all(Op::is_single)
+            || plan.steps.iter().all(is_free);
         // Keep a snapshot, to roll back earlier steps if the budget runs out.
         let before = (!is_cheap).then(|| self.clone());
         let mut batch = Batch::new(self.revision + 1);
         batch.budget = budget;
-        let answer = self.follow(request, &mut course.verdicts.into_iter(), &mut batch);
+        let response = self.follow(request, &mut plan.verdicts.into_iter(), &mut batch);
         match before {
-            Some(before) if answer.is_err() && !fails_late => *self = before,
+            Some(before) if response.is_err() && !fails_late => *self = before,
             _ => drop(self.commit(batch)),
         }
-        answer
+        response
     }
 
     fn plot<'a>(
         &self,
         txn: &'a TxnRequest,
         budget: &mut Budget,
-        course: &mut Course<'a>,
+        plan: &mut Plan<'a>,
     ) -> Result<(), Error> {
         let mut holds = true;
         for compare in &txn.compare {
             holds = holds && self.is_true(compare, budget)?;
         }
-        course.verdicts.push(holds);
+        plan.verdicts.push(holds);
         for step in if holds { &txn.success } else { &txn.failure } {
             match op(step)? {
-                Op::Txn(nested) => self.plot(nested, budget, course)?,
-                other => course.steps.push(other),
+                Op::Txn(nested) => self.plot(nested, budget, plan)?,
+                other => plan.steps.push(other),
             }
         }
         Ok(())
@@ -141,25 +141,25 @@ impl Kv {
             let mut response = ResponseOp::default();
             match op(step)? {
                 Op::Range(range) => {
-                    let answer = self.answer_range(range, &mut batch.budget)?;
+                    let result = self.execute_range(range, &mut batch.budget)?;
                     let header = header(batch.reached());
-                    response.response_range = Some(RangeResponse { header, ..answer }.into());
+                    response.response_range = Some(RangeResponse { header, ..result }.into());
                 }
                 Op::Put(put) => {
-                    let answer = self.put_step(put, Bytes::copy_from_slice(&put.value), batch)?;
+                    let result = self.put_step(put, Bytes::copy_from_slice(&put.value), batch)?;
                     let header = header(batch.reached());
-                    response.response_put = Some(PutResponse { header, ..answer }.into());
+                    response.response_put = Some(PutResponse { header, ..result }.into());
                 }
                 Op::Delete(delete) => {
-                    let answer = self.delete_step(delete, batch)?;
+                    let result = self.delete_step(delete, batch)?;
                     let header = header(batch.reached());
-                    let answer = DeleteRangeResponse { header, ..answer };
-                    response.response_delete_range = Some(answer.into());
+                    let result = DeleteRangeResponse { header, ..result };
+                    response.response_delete_range = Some(result.into());
                 }
                 Op::Txn(nested) => {
-                    let answer = self.follow(nested, verdicts, batch)?;
+                    let result = self.follow(nested, verdicts, batch)?;
                     let header = header(0);
-                    response.response_txn = Some(TxnResponse { header, ..answer }.into());
+                    response.response_txn = Some(TxnResponse { header, ..result }.into());
                 }
             }
             responses.push(response);
@@ -191,7 +191,7 @@ impl Kv {
         mut value: Bytes,
         batch: &mut Batch,
     ) -> Result<PutResponse, Error> {
-        let (mut lease, mut answer) = (put.lease, PutResponse::default());
+        let (mut lease, mut response) = (put.lease, PutResponse::default());
         let looks_back = put.prev_kv || put.ignore_value || put.ignore_lease;
         if looks_back && let Some(old) = self.before(&put.key, NOW) {
             if put.ignore_value {
@@ -202,12 +202,12 @@ impl Kv {
             }
             if put.prev_kv {
                 let bytes = old.key.len() + old.value.len();
-                batch.budget.tell_message(bytes).map_err(|_| TOO_MUCH)?;
-                answer.prev_kv = Some(old);
+                batch.budget.charge_message(bytes).map_err(|_| TOO_MUCH)?;
+                response.prev_kv = Some(old);
             }
         }
         self.set(&put.key, value, lease, batch);
-        Ok(answer)
+        Ok(response)
     }
 
     fn delete_step(
@@ -215,20 +215,20 @@ impl Kv {
         delete: &DeleteRangeRequest,
         batch: &mut Batch,
     ) -> Result<DeleteRangeResponse, Error> {
-        let (mut doomed, mut answer) = (Vec::new(), DeleteRangeResponse::default());
+        let (mut doomed, mut response) = (Vec::new(), DeleteRangeResponse::default());
         let keys = (&delete.key, &delete.range_end);
-        self.each(keys, NOW, &mut batch.budget, |pair, budget| {
-            doomed.push((pair.key.clone().into_owned(), Look::at(&pair)));
+        self.for_each_pair(keys, NOW, &mut batch.budget, |pair, budget| {
+            doomed.push((pair.key.clone().into_owned(), SearchScope::at(&pair)));
             if delete.prev_kv {
-                budget.tell_message(pair.bytes()).map_err(|_| TOO_MUCH)?;
-                answer.prev_kvs.push(self.message(pair));
+                budget.charge_message(pair.bytes()).map_err(|_| TOO_MUCH)?;
+                response.prev_kvs.push(self.message(pair));
             }
             Ok(())
         })?;
-        for (key, look) in &doomed {
-            self.remove(key, *look, batch);
+        for (key, scope) in &doomed {
+            self.remove(key, *scope, batch);
         }
-        answer.deleted = doomed.len() as i64;
-        Ok(answer)
+        response.deleted = doomed.len() as i64;
+        Ok(response)
     }
 }

@@ -3,7 +3,7 @@
 use super::{Caller, Etcd, locked};
 use crate::etcd::{
     order::{Action, read},
-    users::{Grant, Password, UserChange, Users, Who},
+    users::{Grant, Password, Principal, UserChange, Users},
 };
 use bytes::Bytes;
 use holdfast_api::auth::UserClaims;
@@ -28,8 +28,8 @@ fn inquire(
     request: &Bytes,
 ) -> Result<Option<Vec<u8>>, Error> {
     let (header, is_admin) = (None, caller.check_admin(users));
-    let own = match &caller.who {
-        Who::User(name, _) if is_admin == Err(Error::PERMISSION_DENIED) => {
+    let own = match &caller.principal {
+        Principal::User(name, _) if is_admin == Err(Error::PERMISSION_DENIED) => {
             users.users.get_key_value(name)
         }
         _ => None,
@@ -97,11 +97,11 @@ impl Etcd {
                 },
             ));
         }
-        if let Some(answer) = inquire(method, caller, &users, request)? {
-            return Ok(self.frame(revision, answer.len(), |out| out.extend(&answer)));
+        if let Some(response) = inquire(method, caller, &users, request)? {
+            return Ok(self.frame(revision, response.len(), |out| out.extend(&response)));
         }
         let change = Action::Users(self.change_of(method, request).await?);
-        Ok(self.reply_applied(&self.order(&caller.who, change, &[]).await?))
+        Ok(self.reply_applied(&self.order(&caller.principal, change, &[]).await?))
     }
 
     async fn change_of(&self, method: Method, request: &Bytes) -> Result<UserChange, Error> {
@@ -196,11 +196,11 @@ impl Etcd {
     }
 
     /// Returns a token for a name and password. An API key is its own token, regardless of the name.
-    async fn log_in(&self, users: &Users, given: Credentials) -> Result<String, Error> {
+    async fn log_in(&self, users: &Users, credentials: Credentials) -> Result<String, Error> {
         let has_keys = self.parts.backend.authenticator.asks_for_keys();
-        if has_keys && let Ok(key) = given.password.parse() {
+        if has_keys && let Ok(key) = credentials.password.parse() {
             match self.holder(&key).await {
-                Ok(_) => return Ok(given.password),
+                Ok(_) => return Ok(credentials.password),
                 Err(error) if error != Error::INVALID_TOKEN => return Err(error),
                 Err(_) => {}
             }
@@ -212,14 +212,17 @@ impl Etcd {
                 Error::AUTH_NOT_ENABLED
             });
         }
-        let user = users.users.get(&given.name).ok_or(Error::AUTH_FAILED)?;
+        let user = users
+            .users
+            .get(&credentials.name)
+            .ok_or(Error::AUTH_FAILED)?;
         let Some(password) = user.password.clone() else {
             let text = "auth: authentication failed, password was given for no password user";
             return Err(Error::new(Code::Unknown, text));
         };
         let _turn = self.hashing.acquire().await;
         let checked = self.host.blocking(move |_| {
-            let text = given.password.as_bytes();
+            let text = credentials.password.as_bytes();
             pbkdf2::verify(
                 PBKDF2_HMAC_SHA256,
                 rounds(&password),
@@ -231,12 +234,14 @@ impl Etcd {
         checked.await.map_err(|_| Error::AUTH_FAILED)?;
 
         let Some(signer) = self.parts.backend.authenticator.signer().cloned() else {
-            return self.issue(&given.name, user).ok_or(Error::AUTH_FAILED);
+            return self
+                .issue(&credentials.name, user)
+                .ok_or(Error::AUTH_FAILED);
         };
         let claims = UserClaims {
             exp: self.second().saturating_add(signer.ttl.as_secs()),
             revision: users.revision(),
-            username: given.name,
+            username: credentials.name,
         };
         Ok(self.host.blocking(move |_| signer.sign(&claims)).await)
     }

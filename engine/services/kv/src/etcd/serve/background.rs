@@ -4,7 +4,7 @@
 use super::{Etcd, locked};
 use crate::{
     EtcdMutant, Kv,
-    etcd::{order::Action, users::Who},
+    etcd::{order::Action, users::Principal},
 };
 use holdfast_etcd::Error;
 use holdfast_host::{BoxFuture, Moment, race::both};
@@ -28,7 +28,7 @@ const CHECKPOINTS: usize = 1024;
 const SWEEP_CHANGES: u64 = 64;
 /// A file-backed store only counts the versions that it discards, so its steps are larger.
 const SWEEP_CHANGES_IN_FILES: u64 = 1024;
-const MOST_SWEEP_CHANGES: u64 = 256 * SWEEP_CHANGES;
+const MAX_SWEEP_CHANGES: u64 = 256 * SWEEP_CHANGES;
 const SWEEP_PAUSE: Duration = Duration::from_millis(2);
 
 /// Returns the number of changes per sweep step when there are no writes.
@@ -93,19 +93,19 @@ impl Etcd {
     pub(super) async fn publish(&self) -> Result<bool, Error> {
         let store = self.current().await?;
         let (node, card) = (self.parts.node, self.own_card(&store));
-        let is_news = store.metadata.cards.get(&node) != Some(&card);
+        let has_changed = store.metadata.cards.get(&node) != Some(&card);
         drop(store);
-        if is_news {
-            self.order(&Who::Node, Action::Card { node, card }, &[])
+        if has_changed {
+            self.order(&Principal::Node, Action::Card { node, card }, &[])
                 .await?;
         }
-        Ok(is_news)
+        Ok(has_changed)
     }
 
     /// Returns the current term if this node is the leader.
     fn leads(&self) -> Option<u64> {
-        let standing = *self.parts.replica.disk().standing().borrow();
-        standing.leads.then_some(standing.term)
+        let status = *self.parts.replica.disk().standing().borrow();
+        status.leads.then_some(status.term)
     }
 
     fn run_task<'a>(&'a self, name: &'static str, task: &'a mut dyn Task) -> BoxFuture<'a, ()> {
@@ -116,12 +116,14 @@ impl Etcd {
 
     /// Runs one sweep step, then sleeps for as long as it took.
     pub(super) async fn sweep(&self, changes: u64) -> Result<(), Error> {
-        let changes = changes.min(MOST_SWEEP_CHANGES) as u32;
+        let changes = changes.min(MAX_SWEEP_CHANGES) as u32;
         let began = self.host.now();
-        self.order(&Who::Node, Action::Sweep { changes }, &[])
+        self.order(&Principal::Node, Action::Sweep { changes }, &[])
             .await?;
-        let took = self.host.now().since(began);
-        self.host.sleep(took.clamp(SWEEP_PAUSE, QUIET_PAUSE)).await;
+        let elapsed = self.host.now().since(began);
+        self.host
+            .sleep(elapsed.clamp(SWEEP_PAUSE, QUIET_PAUSE))
+            .await;
         Ok(())
     }
 }
@@ -186,14 +188,15 @@ impl Task for LeaseExpiry<'_> {
             let due = locked(&etcd.lessor).due(&leases, now, EXPIRIES);
             if may_expire && !due.is_empty() {
                 if self.has_quorum().await {
-                    etcd.order(&Who::Node, Action::Expire(due), &[]).await?;
+                    etcd.order(&Principal::Node, Action::Expire(due), &[])
+                        .await?;
                 }
                 return Ok(Next::Now);
             }
             if may_expire && host.now().since(self.checkpointed) >= CHECKPOINT {
                 let all = locked(&etcd.lessor).long_lived(now, CHECKPOINT);
                 for some in all.chunks(CHECKPOINTS) {
-                    etcd.order(&Who::Node, Action::Checkpoint(some.to_vec()), &[])
+                    etcd.order(&Principal::Node, Action::Checkpoint(some.to_vec()), &[])
                         .await?;
                 }
                 self.checkpointed = host.now();
@@ -236,7 +239,7 @@ impl Task for Sweep<'_> {
 
             let store = etcd.local().await?;
             let since = std::mem::replace(&mut self.revision, store.revision());
-            let changes = least_step(&store) + 2 * store.changes_after(since, MOST_SWEEP_CHANGES);
+            let changes = least_step(&store) + 2 * store.changes_after(since, MAX_SWEEP_CHANGES);
             self.is_done = !store.is_sweeping();
             drop(store);
 

@@ -9,7 +9,7 @@ use crate::{
     KeyRange, Kv,
     etcd::{
         check::{Need, Op},
-        users::{User, Users, Who},
+        users::{Principal, User, Users},
     },
 };
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
@@ -33,8 +33,8 @@ const MAX_TOKENS: usize = 100_000;
 /// The client of a call.
 #[derive(Clone)]
 pub(crate) struct Caller {
-    pub(super) who: Who,
-    /// The identity of an API key. If set, the node checks its scopes, and `who` is the node itself.
+    pub(super) principal: Principal,
+    /// The identity of an API key. If set, the node checks its scopes, and `principal` is the node itself.
     pub(super) identity: Option<Identity>,
     /// The API key, kept so that a stream can revalidate it.
     pub(super) key: Option<Arc<HeaderMap>>,
@@ -48,9 +48,9 @@ pub(crate) struct Caller {
 pub(super) type Tokens = BTreeMap<String, Moment>;
 
 impl Caller {
-    pub(super) const fn of(who: Who) -> Caller {
+    pub(super) const fn of(principal: Principal) -> Caller {
         Caller {
-            who,
+            principal,
             identity: None,
             key: None,
             needs_leader: false,
@@ -62,7 +62,7 @@ impl Caller {
     pub fn of_identity(identity: Identity) -> Caller {
         Caller {
             identity: Some(identity),
-            ..Caller::of(Who::Node)
+            ..Caller::of(Principal::Node)
         }
     }
 
@@ -94,7 +94,7 @@ impl Caller {
 
     /// Rejects an etcd user or API key that lacks any permission that a request requires.
     pub(super) fn check_all(&self, store: &Kv, op: Op<'_>) -> Result<(), Error> {
-        store.allow_all(&self.who, op)?;
+        store.allow_all(&self.principal, op)?;
         match self.identity {
             Some(_) => op.needs(&mut |need| self.check_scope(store, need)),
             None => Ok(()),
@@ -107,7 +107,7 @@ impl Caller {
             Some(own) => own
                 .check(Scope::ADMIN)
                 .map_err(|_| Error::PERMISSION_DENIED),
-            None => users.check_root(&self.who),
+            None => users.check_root(&self.principal),
         }
     }
 }
@@ -118,22 +118,22 @@ fn signer(user: &User) -> Option<hmac::Key> {
 }
 
 /// Verifies a token's signature. Returns its user and its issue time in seconds.
-fn verified(token: &str, users: &Users) -> Option<(Who, u64)> {
+fn verified(token: &str, users: &Users) -> Option<(Principal, u64)> {
     let (signed, signature) = token.rsplit_once('.')?;
     let (name, issued) = signed.strip_prefix(BEGIN)?.split_once('.')?;
     let name = String::from_utf8(BASE64.decode(name).ok()?).ok()?;
     let user = users.users.get(&name).filter(|_| users.is_on)?;
     let signature = BASE64.decode(signature).ok()?;
     hmac::verify(&signer(user)?, signed.as_bytes(), &signature).ok()?;
-    Some((Who::User(name, user.epoch), issued.parse().ok()?))
+    Some((Principal::User(name, user.epoch), issued.parse().ok()?))
 }
 
 /// Returns the user of a JSON Web Token, unless it was issued before the user's tokens were last invalidated.
-fn user_of(claims: &UserClaims, users: &Users) -> Option<Who> {
+fn user_of(claims: &UserClaims, users: &Users) -> Option<Principal> {
     let user = users.users.get(&claims.username).filter(|_| users.is_on)?;
     // An epoch is the auth revision just before its change. A future revision would outlive a password change.
     (user.epoch < claims.revision && claims.revision <= users.revision())
-        .then(|| Who::User(claims.username.clone(), user.epoch))
+        .then(|| Principal::User(claims.username.clone(), user.epoch))
 }
 
 impl Etcd {
@@ -186,13 +186,13 @@ impl Etcd {
         let has_key = has_keys && headers.contains_key(API_KEY_HEADER);
         let name = name.filter(|name| !name.0.is_empty() && !has_key);
         let mut caller = match (token, name) {
-            _ if method == Method::Authenticate => Caller::of(Who::Anonymous),
+            _ if method == Method::Authenticate => Caller::of(Principal::Anonymous),
             (None, Some(name)) => Box::pin(self.identify_by_name(method, &name.0)).await?,
-            (None, None) if !has_keys => Caller::of(Who::Anonymous),
+            (None, None) if !has_keys => Caller::of(Principal::Anonymous),
             _ => match Box::pin(self.identify_by(token, headers)).await {
                 // As in etcd, the stream opens but each watcher is rejected, since no user has this name.
                 Err(error) if method == Method::Watch && error == Error::INVALID_TOKEN => {
-                    Caller::of(Who::User(String::new(), 0))
+                    Caller::of(Principal::User(String::new(), 0))
                 }
                 caller => caller?,
             },
@@ -213,11 +213,11 @@ impl Etcd {
         }
 
         match users.users.get(name).filter(|_| users.is_on) {
-            Some(user) => Ok(Caller::of(Who::User(name.to_owned(), user.epoch))),
+            Some(user) => Ok(Caller::of(Principal::User(name.to_owned(), user.epoch))),
             None if self.parts.backend.authenticator.asks_for_keys() => Err(Error::USER_EMPTY),
             None => Ok(Caller {
                 has_unknown_name: users.is_on,
-                ..Caller::of(Who::Anonymous)
+                ..Caller::of(Principal::Anonymous)
             }),
         }
     }
@@ -242,8 +242,8 @@ impl Etcd {
         let find = |users: &Users| match &claims {
             Some(claims) => user_of(claims, users),
             None if is_simple => {
-                let (who, issued) = verified(text, users)?;
-                self.is_alive(text, issued).then_some(who)
+                let (principal, issued) = verified(text, users)?;
+                self.is_alive(text, issued).then_some(principal)
             }
             None => None,
         };
@@ -255,8 +255,8 @@ impl Etcd {
             found = find(&users);
         }
         match found {
-            Some(who) => Ok(Caller::of(who)),
-            _ if !users.is_on && !has_keys => Ok(Caller::of(Who::Anonymous)),
+            Some(principal) => Ok(Caller::of(principal)),
+            _ if !users.is_on && !has_keys => Ok(Caller::of(Principal::Anonymous)),
             _ => Err(Error::INVALID_TOKEN),
         }
     }

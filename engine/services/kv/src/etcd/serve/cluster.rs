@@ -7,7 +7,7 @@ use crate::{
         member_id,
         order::{Action, read},
         peer_address,
-        users::Who,
+        users::Principal,
     },
 };
 use bytes::Bytes;
@@ -61,7 +61,10 @@ impl Etcd {
             _ => {}
         }
         let (all, store) = (self.members().await?, self.local().await?);
-        let members: Vec<Member> = all.iter().map(|one| self.describe(&store, one)).collect();
+        let members: Vec<Member> = all
+            .iter()
+            .map(|member| self.describe(&store, member))
+            .collect();
         let (header, revision) = (None, store.revision());
         Ok(match added {
             None => self.reply(revision, &MembersResponse { header, members }),
@@ -146,7 +149,7 @@ impl Etcd {
             was_learner: request.is_learner,
             ..Card::default()
         };
-        self.order(&Who::Node, Action::Card { node, card }, &[])
+        self.order(&Principal::Node, Action::Card { node, card }, &[])
             .await?;
         self.regroup(GroupCommand::Add { node, address }).await?;
         Ok(node)
@@ -164,14 +167,15 @@ impl Etcd {
         if !voters.iter().any(|member| member.id == node) {
             return Ok(());
         }
-        let mut answering = 0;
+        let mut reachable = 0;
         for member in voters.iter().filter(|member| member.id != node) {
-            let met = host.timeout(CONTACT_TIMEOUT, meet(host, own, member.id, &member.address));
-            answering += usize::from(member.id == own || matches!(met.await, Ok(Ok(_))));
+            let contact =
+                host.timeout(CONTACT_TIMEOUT, meet(host, own, member.id, &member.address));
+            reachable += usize::from(member.id == own || matches!(contact.await, Ok(Ok(_))));
         }
         match voters.len() {
             1 => Err(Error::NOT_ENOUGH_STARTED),
-            all if 2 * answering < all => Err(Error::new(
+            all if 2 * reachable < all => Err(Error::new(
                 Code::Unavailable,
                 "etcdserver: unhealthy cluster",
             )),
@@ -227,7 +231,7 @@ impl Etcd {
                 was_learner,
                 ..card.clone()
             };
-            self.order(&Who::Node, Action::Card { node, card }, &[])
+            self.order(&Principal::Node, Action::Card { node, card }, &[])
         };
         set_learner(false).await?;
         for _ in 0..LOOKS {

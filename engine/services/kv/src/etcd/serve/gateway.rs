@@ -130,7 +130,7 @@ pub(crate) fn etcd<'a>(call: &Call<'a>) -> &'a Etcd {
     call.parts.get().expect("the node brings it")
 }
 
-fn refused(error: &Error) -> Response<ReplyBody> {
+fn error_response(error: &Error) -> Response<ReplyBody> {
     let body = json!({"error": error.text, "code": error.code as u16, "message": error.text});
     let mut response = json_reply(&body);
     *response.status_mut() = StatusCode::from_u16(error.code.http_status()).expect("a status");
@@ -184,29 +184,29 @@ fn requests(method: Method, body: &[u8]) -> Result<Requests, Error> {
 async fn transcribe(
     method: Method,
     mut head: Option<Bytes>,
-    mut pieces: mpsc::Receiver<Result<Bytes, Error>>,
+    mut chunks: mpsc::Receiver<Result<Bytes, Error>>,
     lines: mpsc::Sender<Bytes>,
 ) {
     let mut messages = Deframer::new(usize::MAX);
     loop {
-        let piece = match head.take() {
+        let chunk = match head.take() {
             Some(head) => Ok(head),
-            None => match first(pieces.recv(), lines.closed()).await {
-                First::One(Some(piece)) => piece,
+            None => match first(chunks.recv(), lines.closed()).await {
+                First::One(Some(chunk)) => chunk,
                 _ => return,
             },
         };
-        let mut told = Vec::new();
-        match piece {
-            Ok(piece) => messages.push(piece),
-            Err(error) => told.push(json!({"error": {
+        let mut replies = Vec::new();
+        match chunk {
+            Ok(chunk) => messages.push(chunk),
+            Err(error) => replies.push(json!({"error": {
                 "grpc_code": error.code as u16, "http_code": error.code.http_status(), "message": error.text,
             }})),
         }
         while let Ok(Some(message)) = messages.message() {
-            told.push(json!({"result": method.answer_to_json(message)}));
+            replies.push(json!({"result": method.answer_to_json(message)}));
         }
-        for line in told {
+        for line in replies {
             if lines.send(format!("{line}\n").into()).await.is_err() {
                 return;
             }
@@ -223,31 +223,31 @@ impl Etcd {
         };
         let remote = *call.head.extensions.get().expect("the node notes it");
         let body = call.read_body().await?;
-        let answer = match requests(method, &body) {
+        let result = match requests(method, &body) {
             Ok(all) => {
                 self.call(method, (&call.head.headers, remote), None, all)
                     .await
             }
             Err(error) => Err(error),
         };
-        Ok(match answer {
-            Err(error) => refused(&error),
+        Ok(match result {
+            Err(error) => error_response(&error),
             Ok(Reply::One(frame)) => {
                 json_reply(&method.answer_to_json(frame.slice(PREFIX_BYTES..)))
             }
-            Ok(Reply::Many(mut pieces)) => {
+            Ok(Reply::Many(mut chunks)) => {
                 // With status 200, clients would take a failed renewal for a success or for an expired lease.
                 let head = match method {
-                    Method::LeaseKeepAlive => pieces.recv().await.transpose(),
+                    Method::LeaseKeepAlive => chunks.recv().await.transpose(),
                     _ => Ok(None),
                 };
                 let head = match head {
                     Ok(head) => head,
-                    Err(error) => return Ok(refused(&error)),
+                    Err(error) => return Ok(error_response(&error)),
                 };
                 let (lines, body) = mpsc::channel(1);
                 self.host
-                    .spawn("etcd-gateway", transcribe(method, head, pieces, lines));
+                    .spawn("etcd-gateway", transcribe(method, head, chunks, lines));
                 let mut response = Response::new(ReplyBody::Stream(body));
                 let json = HeaderValue::from_static("application/json");
                 response.headers_mut().insert(header::CONTENT_TYPE, json);
@@ -258,8 +258,9 @@ impl Etcd {
 
     /// Handles `/health`. With `serializable=true` it needs no quorum, and `exclude` names alarms to ignore.
     pub async fn health(&self, query: Option<&str>) -> Response<ReplyBody> {
-        let asks = |part: &str| query.is_some_and(|all| all.split('&').any(|one| one == part));
-        let store = match asks("serializable=true") {
+        let has_param =
+            |part: &str| query.is_some_and(|all| all.split('&').any(|param| param == part));
+        let store = match has_param("serializable=true") {
             true => Ok(self.local().await),
             false => self.host.timeout(HEALTHY_WITHIN, self.current()).await,
         };
@@ -270,7 +271,7 @@ impl Etcd {
                     AlarmType::NOSPACE => "NOSPACE",
                     _ => "CORRUPT",
                 });
-                let found = names.find(|name| !asks(&format!("exclude={name}")));
+                let found = names.find(|name| !has_param(&format!("exclude={name}")));
                 found.map(|name| format!("ALARM {name}"))
             }
             _ if !self.has_leader() => Some("RAFT NO LEADER".to_owned()),

@@ -24,7 +24,7 @@ use std::{
 /// The margin by which a message may exceed `etcd.request_bytes` before gRPC itself rejects it, as in etcd.
 const OVERHEAD_BYTES: usize = 512 << 10;
 /// The maximum bytes of a response written at once. The client's pace is measured by how fast it consumes these chunks.
-const PIECE_BYTES: usize = 64 << 10;
+const CHUNK_BYTES: usize = 64 << 10;
 /// The number of copies of a message that a call holds: as received, decoded, in its command, and in the log entry.
 const MEMORY_FACTOR: u64 = 4;
 
@@ -42,8 +42,8 @@ impl Requests {
             Requests::Coming(body, messages, etcd) => (body, messages, etcd),
         };
         loop {
-            let refused = |status: Status| Error::new(Code::of(status.code), status.message);
-            if let Some(message) = messages.message().map_err(refused)? {
+            let to_error = |status: Status| Error::new(Code::of(status.code), status.message);
+            if let Some(message) = messages.message().map_err(to_error)? {
                 return Poll::Ready(Ok(Some(message)));
             }
             match ready!(Pin::new(&mut *body).poll_frame(cx)) {
@@ -98,13 +98,13 @@ fn write_end(end: Result<(), Error>, trailers: &mut HeaderMap) {
 }
 
 /// A response body: the messages, followed by the status.
-struct Answer {
+struct ResponseBody {
     left: Bytes,
     rest: Option<Reply>,
     etcd: Etcd,
 }
 
-impl Body for Answer {
+impl Body for ResponseBody {
     type Data = Bytes;
     type Error = Infallible;
 
@@ -116,10 +116,10 @@ impl Body for Answer {
             let next = match &mut self.rest {
                 None => return Poll::Ready(None),
                 Some(Reply::One(all)) => (!all.is_empty()).then(|| Ok(std::mem::take(all))),
-                Some(Reply::Many(pieces)) => ready!(pieces.poll_recv(cx)),
+                Some(Reply::Many(chunks)) => ready!(chunks.poll_recv(cx)),
             };
             match next.transpose() {
-                Ok(Some(piece)) => self.left = piece,
+                Ok(Some(chunk)) => self.left = chunk,
                 end => {
                     let mut trailers = HeaderMap::new();
                     write_end(end.map(drop), &mut trailers);
@@ -128,13 +128,13 @@ impl Body for Answer {
                 }
             }
         }
-        let piece = match self.left.len() > PIECE_BYTES {
-            true => self.left.split_to(PIECE_BYTES),
+        let chunk = match self.left.len() > CHUNK_BYTES {
+            true => self.left.split_to(CHUNK_BYTES),
             false => std::mem::take(&mut self.left),
         };
         let sent = &self.etcd.calls.sent_bytes;
-        sent.fetch_add(piece.len() as u64, Ordering::Relaxed);
-        Poll::Ready(Some(Ok(Frame::data(piece))))
+        sent.fetch_add(chunk.len() as u64, Ordering::Relaxed);
+        Poll::Ready(Some(Ok(Frame::data(chunk))))
     }
 
     fn is_end_stream(&self) -> bool {
@@ -159,14 +159,14 @@ impl Etcd {
         requests: Requests,
     ) -> Result<Reply, Error> {
         let mut witness = self.witness(method, remote);
-        let answer = match self.identify(method, headers, name).await {
+        let result = match self.identify(method, headers, name).await {
             Ok(caller) => {
                 witness.knows(&caller);
                 let has_unknown_name = caller.has_unknown_name;
                 let result = if witness.is_administrative() {
                     Box::pin(witness.administer(caller, requests)).await
                 } else {
-                    self.answer(method, caller, requests).await
+                    self.dispatch(method, caller, requests).await
                 };
                 match result {
                     Err(error) if has_unknown_name && error == Error::USER_EMPTY => {
@@ -177,8 +177,8 @@ impl Etcd {
             }
             Err(error) => Err(error),
         };
-        witness.ends(answer.as_ref().err());
-        answer
+        witness.ends(result.as_ref().err());
+        result
     }
 
     async fn take(&self, request: Request<Incoming>, remote: SocketAddr) -> Result<Reply, Error> {
@@ -215,11 +215,11 @@ impl Handler for Etcd {
         remote: SocketAddr,
     ) -> BoxFuture<'_, Response<ReplyBody>> {
         Box::pin(async move {
-            let (mut headers, mut answer) = (HeaderMap::new(), tonic::body::Body::empty());
+            let (mut headers, mut response_body) = (HeaderMap::new(), tonic::body::Body::empty());
             headers.insert(header::CONTENT_TYPE, MEDIA_TYPE);
             match self.take(request, remote).await {
                 Ok(reply) => {
-                    answer = tonic::body::Body::new(Answer {
+                    response_body = tonic::body::Body::new(ResponseBody {
                         left: Bytes::new(),
                         rest: Some(reply),
                         etcd: self.clone(),
@@ -227,7 +227,7 @@ impl Handler for Etcd {
                 }
                 Err(error) => write_end(Err(error), &mut headers),
             }
-            let mut response = Response::new(ReplyBody::Grpc(answer));
+            let mut response = Response::new(ReplyBody::Grpc(response_body));
             *response.headers_mut() = headers;
             response
         })

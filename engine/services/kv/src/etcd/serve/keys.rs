@@ -7,7 +7,7 @@ use crate::{
     etcd::{
         check::{Need, Op, check_one_request_per_step},
         order::{Action, Applied, read},
-        users::Who,
+        users::Principal,
     },
 };
 use bytes::Bytes;
@@ -39,34 +39,36 @@ impl Etcd {
     async fn build_response<A: Message>(
         &self,
         mut store: Kv,
-        answer: impl Fn(&mut Kv, Budget) -> Result<A, Error> + Send + Sync + 'static,
+        execute: impl Fn(&mut Kv, Budget) -> Result<A, Error> + Send + Sync + 'static,
     ) -> Result<Bytes, Error> {
-        let most = self.parts.config.answer_bytes;
+        let limit = self.parts.config.answer_bytes;
         let keys = match store.has_files() {
             true => SHORT_KEYS_IN_FILES,
             false => SHORT_KEYS,
         };
-        match answer(&mut store, Budget::within(keys, SHORT_BYTES.min(most))) {
+        match execute(&mut store, Budget::within(keys, SHORT_BYTES.min(limit))) {
             Err(error) if error == TOO_MUCH => {}
             short => return Ok(self.reply(store.revision(), &short?)),
         }
-        let answer = Arc::new(answer);
+        let execute = Arc::new(execute);
         let within = |bytes: u64| {
-            let (etcd, mut store, answer) = (self.clone(), store.clone(), answer.clone());
+            let (etcd, mut store, execute) = (self.clone(), store.clone(), execute.clone());
             self.host.blocking(move |_| {
-                let long = answer(&mut store, Budget::within(u64::MAX, bytes))?;
+                let long = execute(&mut store, Budget::within(u64::MAX, bytes))?;
                 Ok(etcd.reply(store.revision(), &long))
             })
         };
-        match within(LARGE_BYTES.min(most)).await {
+        match within(LARGE_BYTES.min(limit)).await {
             Err(error) if error == TOO_MUCH => {}
             long => return long,
         }
         let _turn = self.large_reads.acquire().await;
-        within(most).await.map_err(|error| match error == TOO_MUCH {
-            true => too_large(most),
-            false => error,
-        })
+        within(limit)
+            .await
+            .map_err(|error| match error == TOO_MUCH {
+                true => too_large(limit),
+                false => error,
+            })
     }
 
     /// Authorizes a read-only request and returns the snapshot to serve it from.
@@ -94,8 +96,8 @@ impl Etcd {
         let op = Op::Range(&request);
         op.check(0)?;
         let store = self.store_for(caller, op, EtcdMutant::StaleRead).await?;
-        let answer = move |store: &mut Kv, mut budget| store.answer_range(&request, &mut budget);
-        self.look_up(store, answer).await
+        let execute = move |store: &mut Kv, mut budget| store.execute_range(&request, &mut budget);
+        self.look_up(store, execute).await
     }
 
     /// Handles a put or a delete.
@@ -124,8 +126,8 @@ impl Etcd {
         }
         op.check(self.parts.config.max_txn_ops)?;
         let store = self.store_for(caller, op, EtcdMutant::StaleTxn).await?;
-        let answer = move |store: &mut Kv, budget| store.answer_txn(&txn, budget);
-        self.look_up(store, answer).await
+        let execute = move |store: &mut Kv, budget| store.execute_txn(&txn, budget);
+        self.look_up(store, execute).await
     }
 
     /// Executes a transaction that the node built on a client's behalf. Also returns the revision.
@@ -137,7 +139,7 @@ impl Etcd {
         let applied = self
             .write(caller, Op::Txn(&txn), &txn.encode_to_vec())
             .await?;
-        Ok((applied.revision, read(&applied.answer)?))
+        Ok((applied.revision, read(&applied.response)?))
     }
 
     /// Checks and replicates a change. `request` is `op` in protobuf.
@@ -154,15 +156,17 @@ impl Etcd {
             admitted.map_err(|_| Error::NO_SPACE)?;
         }
         // An unauthorized client must not fill the log with requests that the store will reject.
-        if caller.who == Who::Anonymous && self.parts.pulse.is_locked() {
-            Box::pin(self.current()).await?.allow_all(&caller.who, op)?;
+        if caller.principal == Principal::Anonymous && self.parts.pulse.is_locked() {
+            Box::pin(self.current())
+                .await?
+                .allow_all(&caller.principal, op)?;
         }
         let action = match op {
             Op::Put(_) => Action::Put,
             Op::Delete(_) => Action::Delete,
             Op::Txn(_) | Op::Range(_) => Action::Txn,
         };
-        self.order(&caller.who, action, request).await
+        self.order(&caller.principal, action, request).await
     }
 
     /// Replicates an [`Action::Import`] of these keys, subject to the quotas. Returns the store's revision.
@@ -192,7 +196,7 @@ impl Etcd {
         let keys = holdfast_etcd::Message::encode_to_vec(&keys);
         let admitted = self.parts.keeper.admit_to_disk(keys.len()).await;
         admitted.map_err(|_| Error::NO_SPACE)?;
-        Ok(self.order(&Who::Node, action, &keys).await?.revision)
+        Ok(self.order(&Principal::Node, action, &keys).await?.revision)
     }
 
     /// Checks a change against the scopes of an API key, and against the quota.
@@ -231,7 +235,7 @@ impl Etcd {
             Need::Write(&Bytes::new(), &Bytes::from_static(&[0])),
         )?;
         let applied = self
-            .order(&caller.who, Action::Compact { revision }, &[])
+            .order(&caller.principal, Action::Compact { revision }, &[])
             .await?;
         let step =
             |store: Kv| (store.swept_revision() < revision as u64).then(|| least_step(&store));
@@ -242,10 +246,10 @@ impl Etcd {
     }
 }
 
-fn too_large(most: u64) -> Error {
-    let most = holdfast_api::units::format_bytes(most);
+fn too_large(limit: u64) -> Error {
+    let limit = holdfast_api::units::format_bytes(limit);
     let text = format!(
-        "etcdserver: the response is larger than {most}; paginate with a limit, or raise etcd.answer_bytes"
+        "etcdserver: the response is larger than {limit}; paginate with a limit, or raise etcd.answer_bytes"
     );
     Error {
         text: text.into(),

@@ -1,6 +1,6 @@
 //! The Lease service. Grants, renewals and revocations go through the log.
 
-use super::{Answers, Caller, Etcd, Reply, grpc::Requests, locked, watch::send};
+use super::{Caller, Etcd, Reply, ResponseSender, grpc::Requests, locked, watch::send};
 use crate::{
     EtcdMutant, Kv,
     etcd::{
@@ -37,8 +37,8 @@ impl Etcd {
                 self.reply(self.revoke(caller, id).await?, &Empty {})
             }
             Method::LeaseTimeToLive => {
-                let (revision, answer) = self.time_to_live(caller, read(request)?).await?;
-                self.reply(revision, &answer)
+                let (revision, response) = self.time_to_live(caller, read(request)?).await?;
+                self.reply(revision, &response)
             }
             _ => {
                 let store = self.leases_for(caller).await?;
@@ -66,10 +66,10 @@ impl Etcd {
             return Err(Error::LEASE_TTL_TOO_LARGE);
         }
         // A shorter lease would not survive an election.
-        let least = (self.parts.election_timeout * 3 / 2)
+        let min_ttl = (self.parts.election_timeout * 3 / 2)
             .as_millis()
             .div_ceil(1000);
-        let ttl = request.ttl.max(least as i64);
+        let ttl = request.ttl.max(min_ttl as i64);
         let id = match request.id {
             0 => (locked(&self.rng).next_u64() >> 1).max(1) as i64,
             chosen => chosen,
@@ -78,7 +78,7 @@ impl Etcd {
             id,
             ttl: ttl as u64,
         };
-        let applied = self.order(&caller.who, action, &[]).await?;
+        let applied = self.order(&caller.principal, action, &[]).await?;
         let header = None;
         Ok((applied.revision, LeaseResponse { header, id, ttl }))
     }
@@ -89,7 +89,9 @@ impl Etcd {
             caller.check_some(Scope::KV_WRITE)?;
             caller.check_scope(&self.current().await?, Need::Lease(id))?;
         }
-        let applied = self.order(&caller.who, Action::Revoke { id }, &[]).await?;
+        let applied = self
+            .order(&caller.principal, Action::Revoke { id }, &[])
+            .await?;
         Ok(applied.revision)
     }
 
@@ -101,8 +103,10 @@ impl Etcd {
     ) -> Result<(u64, Vec<i64>), Error> {
         caller.check_some(Scope::KV_WRITE)?;
         self.check_renewal(caller, &ids).await?;
-        let mut applied = self.order(&caller.who, Action::Renew(ids), &[]).await?;
-        let times = std::iter::from_fn(|| applied.answer.try_get_i64_le().ok()).collect();
+        let mut applied = self
+            .order(&caller.principal, Action::Renew(ids), &[])
+            .await?;
+        let times = std::iter::from_fn(|| applied.response.try_get_i64_le().ok()).collect();
         Ok((applied.revision, times))
     }
 
@@ -110,14 +114,15 @@ impl Etcd {
     /// releases apply any user's renewal.
     async fn check_renewal(&self, caller: &Caller, ids: &[i64]) -> Result<(), Error> {
         let all = Bytes::from_static(&[0]);
-        let is_unrestricted = matches!(self.parts.pulse.users().rights(&caller.who), Ok(None));
+        let is_unrestricted =
+            matches!(self.parts.pulse.users().rights(&caller.principal), Ok(None));
         if is_unrestricted && caller.has_scope(PermissionType::WRITE, &span(&all, &all)) {
             return Ok(());
         }
 
         let store = self.current().await?;
         ids.iter().try_for_each(|&id| {
-            store.allow(&caller.who, Need::Lease(id))?;
+            store.allow(&caller.principal, Need::Lease(id))?;
             caller.check_scope(&store, Need::Lease(id))
         })
     }
@@ -126,7 +131,7 @@ impl Etcd {
     pub(crate) async fn leases_for(&self, caller: &Caller) -> Result<Kv, Error> {
         (caller.check_some(Scope::KV_READ)).or_else(|_| caller.check_some(Scope::KV_WRITE))?;
         let store = self.current().await?;
-        store.metadata.users.check_known(&caller.who)?;
+        store.metadata.users.check_known(&caller.principal)?;
         Ok(store)
     }
 
@@ -136,7 +141,7 @@ impl Etcd {
         request: LeaseTimeToLiveRequest,
     ) -> Result<(u64, LeaseTimeToLiveResponse), Error> {
         let store = self.leases_for(caller).await?;
-        let mut answer = LeaseTimeToLiveResponse {
+        let mut response = LeaseTimeToLiveResponse {
             id: request.id,
             ttl: -1,
             ..LeaseTimeToLiveResponse::default()
@@ -146,15 +151,15 @@ impl Etcd {
             let left = locked(&self.lessor).left(request.id, now);
             let left = left.map_or(0, |left| left.as_secs());
             // Report less than the full TTL, regardless of the drift margin: some time has passed since the renewal.
-            answer.ttl = left.min(lease.ttl.saturating_sub(1)) as i64;
-            answer.granted_ttl = lease.ttl as i64;
+            response.ttl = left.min(lease.ttl.saturating_sub(1)) as i64;
+            response.granted_ttl = lease.ttl as i64;
             for key in lease.keys.iter().filter(|_| request.keys) {
-                store.allow(&caller.who, Need::Read(key, &SINGLE))?;
+                store.allow(&caller.principal, Need::Read(key, &SINGLE))?;
                 caller.check_scope(&store, Need::Read(key, &SINGLE))?;
-                answer.keys.push(key.clone());
+                response.keys.push(key.clone());
             }
         }
-        Ok((store.revision(), answer))
+        Ok((store.revision(), response))
     }
 
     /// Starts the timers for new grants and renewals in `store`. Returns the current time.
@@ -171,7 +176,7 @@ impl Etcd {
         if planted!(self.parts.mutant, EtcdMutant::NewLeaderForgetsLeases) && !leads {
             lessor.overlook(leases)
         } else {
-            lessor.look(leases, now, self.parts.drift_ppm)
+            lessor.observe(leases, now, self.parts.drift_ppm)
         }
         now
     }
@@ -186,7 +191,7 @@ impl Etcd {
         &self,
         caller: &Caller,
         mut requests: Requests,
-        out: &Answers,
+        out: &ResponseSender,
     ) -> Result<(), Error> {
         while let Some(request) = requests.next().await? {
             let mut ids = vec![read::<LeaseId>(&request)?.id];
@@ -196,11 +201,11 @@ impl Etcd {
                 ids.push(read::<LeaseId>(&request)?.id);
             }
             let (revision, times) = self.renew(caller, ids.clone()).await?;
-            let answers = ids.into_iter().zip(times).map(|(id, ttl)| {
+            let responses = ids.into_iter().zip(times).map(|(id, ttl)| {
                 let header = None;
                 self.reply(revision, &LeaseResponse { header, id, ttl })
             });
-            send(out, [answers.collect::<Vec<_>>().concat().into()]).await?;
+            send(out, [responses.collect::<Vec<_>>().concat().into()]).await?;
         }
         Ok(())
     }

@@ -5,13 +5,13 @@
 //! can share a lock.
 
 use super::{
-    Answers, Caller, Etcd, Reply,
+    Caller, Etcd, Reply, ResponseSender,
     watch::{Stream, send},
 };
 use crate::{
     EtcdMutant, KeyRange, Kv,
     budget::Budget,
-    etcd::{check::Op, order::read, users::Who},
+    etcd::{check::Op, order::read, users::Principal},
 };
 use bytes::Bytes;
 use holdfast_etcd::{Code, Error, Message, Method, messages::*};
@@ -24,14 +24,14 @@ use std::time::Duration;
 const DEFAULT_TTL: i64 = 60;
 
 /// A candidate's position in the queue. Dropping it before it acquires the lock removes the candidate.
-struct Place {
+struct Waiter {
     etcd: Etcd,
     key: Bytes,
     /// The revision that created the key, if this request created it and is still waiting.
     own: Option<i64>,
 }
 
-impl Drop for Place {
+impl Drop for Waiter {
     fn drop(&mut self) {
         let Some(revision) = self.own else {
             return;
@@ -46,7 +46,7 @@ impl Drop for Place {
         let (etcd, txn) = (self.etcd.clone(), when(unchanged, delete(&self.key)));
         self.etcd.host.spawn("etcd-unlock", async move {
             // If this fails, the key is deleted when its lease ends.
-            let _ = etcd.transact(&Caller::of(Who::Node), txn).await;
+            let _ = etcd.transact(&Caller::of(Principal::Node), txn).await;
         });
     }
 }
@@ -108,7 +108,7 @@ fn queue(name: &[u8]) -> RangeRequest {
 
 fn first_of(store: &Kv, request: &RangeRequest) -> Result<Option<KeyValue>, Error> {
     Ok(store
-        .answer_range(request, &mut Budget::of_order())?
+        .execute_range(request, &mut Budget::of_order())?
         .kvs
         .pop())
 }
@@ -122,21 +122,21 @@ fn after(revision: u64, filters: Vec<FilterType>) -> WatchCreateRequest {
 }
 
 /// Waits until a stream has events, or has lost some to a compaction. Returns the events.
-async fn news(stream: &Stream) -> Result<Vec<Event>, Error> {
+async fn next_events(stream: &Stream) -> Result<Vec<Event>, Error> {
     let (mut frames, mut events) = (Deframer::new(usize::MAX), Vec::new());
     while events.is_empty() {
         stream
-            .answers()
+            .responses()
             .await?
             .into_iter()
-            .for_each(|piece| frames.push(piece));
-        while let Ok(Some(answer)) = frames.message() {
-            match WatchResponse::decode(answer).expect("this node has encoded it") {
-                answer if answer.created && answer.canceled => {
+            .for_each(|chunk| frames.push(chunk));
+        while let Ok(Some(response)) = frames.message() {
+            match WatchResponse::decode(response).expect("this node has encoded it") {
+                response if response.created && response.canceled => {
                     return Err(Error::TOO_MANY_REQUESTS);
                 }
-                answer if answer.canceled => return Ok(events),
-                answer => events.extend(answer.events),
+                response if response.canceled => return Ok(events),
+                response => events.extend(response.events),
             }
         }
     }
@@ -194,7 +194,7 @@ impl Etcd {
                 let leader = named(leader)?;
                 let txn = when(still_leads(&leader), put(&leader.key, value, leader.lease));
                 match self.transact(caller, txn).await? {
-                    (revision, answer) if answer.succeeded => self.reply(revision, &Empty {}),
+                    (revision, response) if response.succeeded => self.reply(revision, &Empty {}),
                     _ => return Err(Error::ELECTION_NOT_LEADER),
                 }
             }
@@ -249,8 +249,13 @@ impl Etcd {
             success: vec![put(&key, value, lease), own.into(), count.into()],
             ..TxnRequest::default()
         };
-        let (mut revision, mut answer) = self.transact(caller, txn).await?;
-        let mut last = || answer.responses.pop().and_then(|step| step.response_range);
+        let (mut revision, mut response) = self.transact(caller, txn).await?;
+        let mut last = || {
+            response
+                .responses
+                .pop()
+                .and_then(|step| step.response_range)
+        };
         let candidates = last().map_or(0, |range| range.count);
         let rev = last().expect("it was asked for").kvs[0].create_revision;
         let won = LeaderKey {
@@ -260,7 +265,7 @@ impl Etcd {
             lease,
         };
         if candidates > 1 {
-            let mut place = Place {
+            let mut waiter = Waiter {
                 etcd: self.clone(),
                 key: won.key.clone(),
                 own: Some(rev).filter(|created| *created as u64 == revision),
@@ -268,7 +273,7 @@ impl Etcd {
             revision = self
                 .while_allowed(caller, self.wait_for_turn(&won, timeout))
                 .await?;
-            place.own = None;
+            waiter.own = None;
         }
         Ok((revision, won))
     }
@@ -297,19 +302,19 @@ impl Etcd {
             let Some(other) = first_of(&store, &before)?.filter(|_| !is_hasty) else {
                 // This node may be lagging, and the lease may have ended in the meantime.
                 let store = self.current().await?;
-                let is_held = store.get(&own.key).is_some_and(is_own);
-                return is_held
+                let is_present = store.get(&own.key).is_some_and(is_own);
+                return is_present
                     .then(|| store.revision())
                     .ok_or(Error::SESSION_EXPIRED);
             };
             drop(store);
-            let stream = Stream::open(self, Who::Node);
+            let stream = Stream::open(self, Principal::Node);
             for key in [other.key, own.key.clone()] {
                 stream.follow(KeyRange::key(key), after(revision, vec![FilterType::NOPUT]));
             }
             let woken = match &mut end {
-                Some(end) => first(news(&stream), end).await,
-                None => First::One(news(&stream).await),
+                Some(end) => first(next_events(&stream), end).await,
+                None => First::One(next_events(&stream).await),
             };
             match woken {
                 First::One(events) => drop(events?),
@@ -349,11 +354,11 @@ impl Etcd {
         caller: &Caller,
         request: &LeaderRequest,
         (mut revision, mut leader): (u64, Option<KeyValue>),
-        out: &Answers,
+        out: &ResponseSender,
     ) -> Result<(), Error> {
-        let mut told = 0;
+        let mut sent_revision = 0;
         loop {
-            let stream = Stream::open(self, caller.who.clone());
+            let stream = Stream::open(self, caller.principal.clone());
             let keys = match &leader {
                 Some(leader) => KeyRange::key(leader.key.clone()),
                 None => KeyRange::prefix(queue(&request.name).key),
@@ -363,7 +368,8 @@ impl Etcd {
             let mut stays = true;
             loop {
                 for pair in values.drain(..) {
-                    if pair.mod_revision != std::mem::replace(&mut told, pair.mod_revision) {
+                    if pair.mod_revision != std::mem::replace(&mut sent_revision, pair.mod_revision)
+                    {
                         let (at, kv) = (revision.max(pair.mod_revision as u64), Some(pair));
                         send(out, [self.reply(at, &LeaderResponse { header: None, kv })]).await?;
                     }
@@ -371,7 +377,7 @@ impl Etcd {
                 if !stays {
                     break;
                 }
-                let events = news(&stream).await?;
+                let events = next_events(&stream).await?;
                 let is_put = |event: &&Event| leader.is_some() && event.kind == EventType::PUT;
                 values.extend(events.iter().take_while(is_put).flat_map(|e| e.kv.clone()));
                 stays = !events.is_empty() && values.len() == events.len();

@@ -1,6 +1,6 @@
 //! The Maintenance service.
 
-use super::{Answers, Caller, Etcd, RETRY, Reply, unanswered, watch::send};
+use super::{Caller, Etcd, RETRY, Reply, ResponseSender, unanswered, watch::send};
 use crate::{
     Kv,
     etcd::{
@@ -18,11 +18,11 @@ use ring::digest;
 use tokio::sync::mpsc;
 
 /// The chunks of a backup.
-type Pieces = mpsc::Receiver<Result<Bytes, BrokenOff>>;
+type Chunks = mpsc::Receiver<Result<Bytes, BrokenOff>>;
 
 /// A function that starts a backup of the node.
 pub type Backups =
-    Box<dyn Fn(Consistency) -> BoxFuture<'static, Result<Pieces, Problem>> + Send + Sync>;
+    Box<dyn Fn(Consistency) -> BoxFuture<'static, Result<Chunks, Problem>> + Send + Sync>;
 
 /// etcd clients accept a snapshot only if its size is a multiple of this, plus a hash.
 const BLOCK_BYTES: usize = 512;
@@ -50,16 +50,21 @@ impl Etcd {
             }
             Method::MoveLeader => self.move_leader(read(request)?).await?,
             _ => {
-                let HashKvRequest { revision: asked } = read(request)?;
+                let HashKvRequest {
+                    revision: requested,
+                } = read(request)?;
                 let compact_revision = store.compacted_at();
                 let _one_at_a_time = self.large_reads.acquire().await;
-                let hash = self.host.blocking(move |_| store.hash_up_to(asked)).await?;
-                let answer = HashResponse {
+                let hash = self
+                    .host
+                    .blocking(move |_| store.hash_up_to(requested))
+                    .await?;
+                let response = HashResponse {
                     header: None,
                     hash,
                     compact_revision,
                 };
-                return Ok(self.reply(revision, &answer));
+                return Ok(self.reply(revision, &response));
             }
         }
         Ok(self.reply(revision, &Empty {}))
@@ -68,20 +73,20 @@ impl Etcd {
     async fn status(&self) -> Result<Bytes, Error> {
         let status = self.parts.replica.status().await.map_err(unanswered)?;
         let store = self.local().await?;
-        let alarms = self.alarms(&store).into_iter().map(|one| {
-            let kind = if one.alarm == AlarmType::NOSPACE {
+        let alarms = self.alarms(&store).into_iter().map(|member| {
+            let kind = if member.alarm == AlarmType::NOSPACE {
                 "NOSPACE"
             } else {
                 "CORRUPT"
             };
-            format!("memberID:{} alarm:{kind} ", one.member_id)
+            format!("memberID:{} alarm:{kind} ", member.member_id)
         });
         let leaderless = status
             .leader
             .is_none()
             .then(|| Error::NO_LEADER.to_string());
         let own = status.members.iter().find(|member| member.id == status.id);
-        let answer = StatusResponse {
+        let response = StatusResponse {
             header: None,
             version: VERSION.to_owned(),
             db_size: weight(&store) as i64,
@@ -93,7 +98,7 @@ impl Etcd {
             errors: leaderless.into_iter().chain(alarms).collect(),
             is_learner: own.is_some_and(|own| own.role == MemberRole::Learner),
         };
-        Ok(self.reply(store.revision(), &answer))
+        Ok(self.reply(store.revision(), &response))
     }
 
     /// Returns the alarms raised by clients, plus the quota alarm, which clears once the store is below its quota.
@@ -102,11 +107,11 @@ impl Etcd {
         if (1..=store.size().bytes).contains(&self.parts.keeper.bounds().quota_bytes) {
             all.insert((self.parts.node, AlarmType::NOSPACE.0));
         }
-        let told = all.into_iter().map(|(member_id, kind)| AlarmMember {
+        let members = all.into_iter().map(|(member_id, kind)| AlarmMember {
             member_id,
             alarm: AlarmType(kind),
         });
-        told.collect()
+        members.collect()
     }
 
     async fn alarm(&self, caller: &Caller, request: AlarmRequest) -> Result<Bytes, Error> {
@@ -116,13 +121,13 @@ impl Etcd {
         }
 
         let store = self.current().await?;
-        let mut answer = AlarmResponse::default();
+        let mut response = AlarmResponse::default();
         if request.action == AlarmAction::GET {
-            answer.alarms = self.alarms(&store);
+            response.alarms = self.alarms(&store);
             let kinds = [AlarmType::NONE, request.alarm];
-            answer
+            response
                 .alarms
-                .retain(|one| kinds[0] == kinds[1] || one.alarm == kinds[1]);
+                .retain(|member| kinds[0] == kinds[1] || member.alarm == kinds[1]);
         } else if [AlarmType::NOSPACE, AlarmType::CORRUPT].contains(&request.alarm) {
             caller.check_admin(&store.metadata.users)?;
             let action = Action::Alarm {
@@ -130,9 +135,9 @@ impl Etcd {
                 kind: request.alarm.0,
                 is_raised: request.action == AlarmAction::ACTIVATE,
             };
-            return Ok(self.reply_applied(&self.order(&caller.who, action, &[]).await?));
+            return Ok(self.reply_applied(&self.order(&caller.principal, action, &[]).await?));
         }
-        Ok(self.reply(store.revision(), &answer))
+        Ok(self.reply(store.revision(), &response))
     }
 
     async fn move_leader(
@@ -146,7 +151,7 @@ impl Etcd {
         let members = self.members().await?;
         if !members
             .iter()
-            .any(|one| one.id == target_id && one.role == MemberRole::Voter)
+            .any(|member| member.id == target_id && member.role == MemberRole::Voter)
         {
             return Err(Error::BAD_TRANSFEREE);
         }
@@ -178,10 +183,10 @@ impl Etcd {
             }
         };
         caller.check_admin(&self.parts.pulse.users())?;
-        let pieces = (self.parts.backups)(consistency).await;
-        let pieces = pieces.map_err(|problem| Error::new(Code::Unavailable, problem.detail))?;
+        let chunks = (self.parts.backups)(consistency).await;
+        let chunks = chunks.map_err(|problem| Error::new(Code::Unavailable, problem.detail))?;
         self.stream("etcd-snapshot", caller.clone(), async |_, _, out| {
-            send_snapshot(pieces, &out).await
+            send_snapshot(chunks, &out).await
         })
     }
 }
@@ -193,7 +198,7 @@ pub(super) fn weight(store: &Kv) -> u64 {
 }
 
 /// Sends a backup, zero padding to a whole block, and the SHA-256 of both.
-async fn send_snapshot(mut pieces: Pieces, out: &Answers) -> Result<(), Error> {
+async fn send_snapshot(mut chunks: Chunks, out: &ResponseSender) -> Result<(), Error> {
     let (mut hash, mut sent) = (digest::Context::new(&digest::SHA256), 0_usize);
     // The size is unknown until the end. Clients keep reading while `remaining_bytes` is nonzero.
     let message = |blob: &[u8], remaining_bytes| {
@@ -207,16 +212,16 @@ async fn send_snapshot(mut pieces: Pieces, out: &Answers) -> Result<(), Error> {
             .encode_to_vec(),
         )
     };
-    while let Some(piece) = pieces.recv().await {
-        let piece = piece.map_err(|_| {
+    while let Some(chunk) = chunks.recv().await {
+        let chunk = chunk.map_err(|_| {
             Error::new(
                 Code::Internal,
                 "the backup was interrupted; see the node's log for details",
             )
         })?;
-        hash.update(&piece);
-        sent += piece.len();
-        let blobs: Vec<Bytes> = piece
+        hash.update(&chunk);
+        sent += chunk.len();
+        let blobs: Vec<Bytes> = chunk
             .chunks(BLOB_BYTES)
             .map(|blob| message(blob, 1))
             .collect();

@@ -3,7 +3,7 @@
 use super::{Caller, Etcd, Reply, Requests, locked_after_panic, maintenance::weight};
 use crate::{
     Kv,
-    etcd::{VERSION, users::Who},
+    etcd::{VERSION, users::Principal},
 };
 use holdfast_api::{
     admin_trail::Outcome,
@@ -95,7 +95,7 @@ fn labels_of(method: Method) -> [(&'static str, &'static str); 3] {
     ]
 }
 
-fn asks_for_change(method: Method) -> bool {
+fn requests_change(method: Method) -> bool {
     use Method::*;
     let reads = [
         Range,
@@ -142,14 +142,14 @@ pub(super) struct Witness<'a> {
 impl Witness<'_> {
     pub fn knows(&mut self, caller: &Caller) {
         self.actor = caller.identity.as_ref().map_or(self.actor, |own| own.actor);
-        if let Who::User(name, _) = &caller.who {
+        if let Principal::User(name, _) = &caller.principal {
             self.user = format!("by etcd user {name}");
         }
     }
 
     pub fn is_administrative(&self) -> bool {
         let log = &self.etcd.parts.backend.audit_log;
-        asks_for_change(self.method) && log.is_administrative(self.method.path())
+        requests_change(self.method) && log.is_administrative(self.method.path())
     }
 
     /// Handles an administrative call, and adds it to the audit table.
@@ -157,7 +157,7 @@ impl Witness<'_> {
         let parts = &self.etcd.parts;
         let (log, subject) = (&parts.backend.audit_log, (self.method.path(), &*self.user));
         let is_admin = caller.check_admin(&parts.pulse.users()).is_ok();
-        let change = self.etcd.answer(self.method, caller, requests);
+        let change = self.etcd.dispatch(self.method, caller, requests);
         if is_admin {
             return log
                 .administer(self.actor, subject, change, outcome_of)
@@ -180,7 +180,7 @@ impl Drop for Witness<'_> {
         let code = self.end.unwrap_or(Err(Code::Cancelled)).err();
         let ended = &self.etcd.calls.ended[self.method as usize];
         ended[code.map_or(0, |code| code as usize)].fetch_add(1, Ordering::Relaxed);
-        if asks_for_change(self.method) {
+        if requests_change(self.method) {
             let host = &self.etcd.host;
             self.etcd.parts.backend.audit_log.record(&Record {
                 time: host.unix_time(),
@@ -212,9 +212,9 @@ impl Etcd {
 
     /// Writes the metrics that have etcd's names.
     pub fn write_metrics(&self, page: &mut Page, status: &Status, store: &Kv) {
-        let (counts, told) = {
+        let (counts, delivered) = {
             let watchers = locked_after_panic(&self.watchers);
-            (watchers.counts(), watchers.told)
+            (watchers.counts(), watchers.delivered)
         };
         let ([streams, watchers, behind], calls) = (counts.map(|count| count as u64), &self.calls);
         #[rustfmt::skip]
@@ -253,7 +253,7 @@ impl Etcd {
             ("etcd_mvcc_range_total", "Successful Range calls on this member.", calls.succeeded(Method::Range)),
             ("etcd_mvcc_delete_total", "Successful DeleteRange calls on this member.", calls.succeeded(Method::DeleteRange)),
             ("etcd_mvcc_txn_total", "Successful Txn calls on this member.", calls.succeeded(Method::Txn)),
-            ("etcd_debugging_mvcc_events_total", "Events sent to watchers.", told),
+            ("etcd_debugging_mvcc_events_total", "Events sent to watchers.", delivered),
         ];
         for (name, help, value) in counters {
             page.counter(name, help, value as f64);

@@ -2,6 +2,7 @@
 
 mod auth;
 mod background;
+mod cached_status;
 mod caller;
 mod cluster;
 pub(crate) mod gateway;
@@ -11,19 +12,18 @@ mod lease;
 mod lock;
 mod maintenance;
 mod metrics;
-mod pulse;
 mod watch;
 
+pub use cached_status::Pulse;
 pub(crate) use caller::Caller;
 pub(crate) use lease::MAX_TTL;
 pub use maintenance::Backups;
-pub use pulse::Pulse;
 
 use super::{
     EtcdSection,
     lessor::Lessor,
     order::{Action, Applied, Order, read},
-    users::Who,
+    users::Principal,
     watchers::{Bounds, Watchers},
 };
 use crate::{Card, EtcdMutant, Kv, api::Keeper};
@@ -101,7 +101,7 @@ pub struct Shared {
     /// Allows one read at a time to build a large response or hash the whole store.
     large_reads: tokio::sync::Semaphore,
     /// Held while querying the members' data versions.
-    meeting: tokio::sync::Mutex<()>,
+    version_check: tokio::sync::Mutex<()>,
     calls: metrics::Calls,
 }
 
@@ -121,7 +121,7 @@ enum Reply {
 }
 
 /// The sending end of [`Reply::Many`].
-type Answers = mpsc::Sender<Result<Bytes, Error>>;
+type ResponseSender = mpsc::Sender<Result<Bytes, Error>>;
 
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().expect("no panic under this lock")
@@ -162,7 +162,7 @@ impl Etcd {
             tokens: Mutex::default(),
             hashing: tokio::sync::Semaphore::new(1),
             large_reads: tokio::sync::Semaphore::new(1),
-            meeting: tokio::sync::Mutex::default(),
+            version_check: tokio::sync::Mutex::default(),
             calls: metrics::Calls::default(),
             host,
             parts,
@@ -170,7 +170,7 @@ impl Etcd {
     }
 
     /// Handles a call from an authenticated client.
-    async fn answer(
+    async fn dispatch(
         &self,
         method: Method,
         caller: Caller,
@@ -197,12 +197,12 @@ impl Etcd {
             M::Put | M::DeleteRange => self.change(method, &caller, &request).await?,
             M::Snapshot => return Box::pin(self.snapshot(&caller)).await,
             M::Observe => return Box::pin(self.observe(caller, read(&request)?)).await,
-            _ => self.answer_rare(method, &caller, &request).await?,
+            _ => self.dispatch_rare(method, &caller, &request).await?,
         }))
     }
 
     /// Handles the less frequent methods in boxed futures, to keep the future of the frequent ones small.
-    fn answer_rare<'a>(
+    fn dispatch_rare<'a>(
         &'a self,
         method: Method,
         caller: &'a Caller,
@@ -249,26 +249,28 @@ impl Etcd {
         frame.into()
     }
 
-    fn reply(&self, revision: u64, answer: &impl Message) -> Bytes {
-        self.frame(revision, answer.encoded_len(), |out| answer.encode_raw(out))
+    fn reply(&self, revision: u64, response: &impl Message) -> Bytes {
+        self.frame(revision, response.encoded_len(), |out| {
+            response.encode_raw(out)
+        })
     }
 
     fn reply_applied(&self, applied: &Applied) -> Bytes {
-        let write = |out: &mut Vec<u8>| out.extend_from_slice(&applied.answer);
-        self.frame(applied.revision, applied.answer.len(), write)
+        let write = |out: &mut Vec<u8>| out.extend_from_slice(&applied.response);
+        self.frame(applied.revision, applied.response.len(), write)
     }
 
     /// Sends a request to the replica, retrying while there is no leader. etcd clients expect a request to wait out an
     /// election, and do not retry writes.
     async fn patiently<T, F: Future<Output = Result<T, RequestError>>>(
         &self,
-        ask: impl Fn() -> F,
+        send: impl Fn() -> F,
     ) -> Result<T, Error> {
         let mut since = None;
         loop {
-            match ask().await {
+            match send().await {
                 Err(RequestError::Rejected(Rejection::NoLeader | Rejection::LeaderChanged)) => {}
-                answer => return answer.map_err(unanswered),
+                result => return result.map_err(unanswered),
             }
             let now = self.host.now();
             if now.since(*since.get_or_insert(now)) >= self.parts.request_timeout {
@@ -298,7 +300,7 @@ impl Etcd {
         if self.parts.pulse.is_extended() {
             return Ok(());
         }
-        let _one_at_a_time = self.meeting.lock().await;
+        let _one_at_a_time = self.version_check.lock().await;
         if self.parts.pulse.is_extended() || self.current().await?.metadata.is_used {
             return Ok(());
         }
@@ -312,16 +314,22 @@ impl Etcd {
             }
         }
         // Record the result in the log, so that waiting requests skip the check.
-        let first = Order::encode(&Who::Node, &Action::Sweep { changes: 0 }, &[]);
+        let first = Order::encode(&Principal::Node, &Action::Sweep { changes: 0 }, &[]);
         self.propose(first).await.map(drop)
     }
 
     /// Replicates an order.
-    async fn order(&self, who: &Who, action: Action, request: &[u8]) -> Result<Applied, Error> {
+    async fn order(
+        &self,
+        principal: &Principal,
+        action: Action,
+        request: &[u8],
+    ) -> Result<Applied, Error> {
         if !self.parts.pulse.is_extended() {
             Box::pin(self.check_versions()).await?;
         }
-        self.propose(Order::encode(who, &action, request)).await
+        self.propose(Order::encode(principal, &action, request))
+            .await
     }
 
     async fn propose(&self, order: Bytes) -> Result<Applied, Error> {

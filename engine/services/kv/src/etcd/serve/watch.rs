@@ -1,12 +1,12 @@
 //! The Watch service: one task per stream, and one that feeds all of the node's watchers.
 
-use super::{Answers, Caller, Etcd, RETRY, Reply, grpc::Requests, locked};
+use super::{Caller, Etcd, RETRY, Reply, ResponseSender, grpc::Requests, locked};
 use crate::{
     KeyRange,
     etcd::{
         check::span,
         order::read,
-        users::Who,
+        users::Principal,
         watchers::{Watchers, checked_keys, reason},
     },
 };
@@ -34,10 +34,10 @@ impl Drop for Stream {
 }
 
 impl Stream {
-    pub fn open(etcd: &Etcd, who: Who) -> Stream {
+    pub fn open(etcd: &Etcd, principal: Principal) -> Stream {
         let wake = Arc::new(Notify::new());
         Stream {
-            number: locked(&etcd.watchers).open(who, wake.clone()),
+            number: locked(&etcd.watchers).open(principal, wake.clone()),
             etcd: etcd.clone(),
             wake,
         }
@@ -55,11 +55,11 @@ impl Stream {
     }
 
     /// Waits for responses and returns them as the bytes of a gRPC stream. Cancellation safe.
-    pub async fn answers(&self) -> Result<Vec<Bytes>, Error> {
+    pub async fn responses(&self) -> Result<Vec<Bytes>, Error> {
         loop {
             let (outbox, is_behind) = self.watchers().take(self.number);
             if outbox.bytes() > 0 {
-                return Ok(outbox.into_pieces(self.etcd.header(0)));
+                return Ok(outbox.into_chunks(self.etcd.header(0)));
             }
             if !is_behind {
                 self.wake.notified().await;
@@ -89,23 +89,23 @@ impl Stream {
             let (keys, users) = (span(&key, &end), self.etcd.parts.pulse.users());
             watchers.check_rights(&users);
             let checked = checked_keys(&keys, self.etcd.parts.mutant);
-            let is_allowed = users.rights(&caller.who).map(|rights| {
+            let is_allowed = users.rights(&caller.principal).map(|rights| {
                 rights.is_none_or(|own| own.cover(PermissionType::READ, &checked))
                     && caller.has_scope(PermissionType::READ, &keys)
             });
             match is_allowed {
                 Ok(true) => watchers.create(self.number, keys, create, now),
                 Err(error) if error == Error::INVALID_TOKEN => {
-                    watchers.refuse(self.number, reason(&error), now);
+                    watchers.reject(self.number, reason(&error), now);
                 }
-                _ => watchers.refuse(self.number, reason(&Error::PERMISSION_DENIED), now),
+                _ => watchers.reject(self.number, reason(&Error::PERMISSION_DENIED), now),
             }
         } else if let Some(WatchCancelRequest { watch_id }) = request.cancel_request {
-            let answer = WatchResponse {
+            let response = WatchResponse {
                 watch_id,
                 ..WatchResponse::default()
             };
-            watchers.cancel(self.number, answer, now);
+            watchers.cancel(self.number, response, now);
         } else if request.progress_request.is_some() {
             watchers.request_progress(self.number, now);
         }
@@ -117,38 +117,38 @@ impl Stream {
         &self,
         caller: &Caller,
         mut requests: Requests,
-        out: &Answers,
+        out: &ResponseSender,
     ) -> Result<(), Error> {
         let (host, interval) = (&self.etcd.host, self.etcd.parts.config.progress_interval);
         let (mut is_open, mut tick) = (true, host.sleep(interval));
         loop {
-            let asked = async {
+            let next_request = async {
                 match is_open {
                     true => requests.next().await,
                     false => std::future::pending().await,
                 }
             };
-            match first(first(asked, &mut tick), self.answers()).await {
+            match first(first(next_request, &mut tick), self.responses()).await {
                 First::One(First::One(request)) => {
                     // A client that has half-closed the stream still receives its events.
                     let mut request = request?;
                     is_open = request.is_some();
-                    for taken in 1..=REQUESTS {
+                    for handled in 1..=REQUESTS {
                         let Some(bytes) = request.take() else { break };
                         self.handle(caller, read(&bytes)?);
-                        if taken < REQUESTS {
+                        if handled < REQUESTS {
                             request = requests.waiting().await?;
                         }
                     }
                     self.etcd.feed();
                     let (outbox, _) = self.watchers().take(self.number);
-                    send(out, outbox.into_pieces(self.etcd.header(0))).await?;
+                    send(out, outbox.into_chunks(self.etcd.header(0))).await?;
                 }
                 First::One(First::Other(())) => {
                     self.watchers().notify(self.number);
                     tick = host.sleep(interval);
                 }
-                First::Other(pieces) => send(out, pieces?).await?,
+                First::Other(chunks) => send(out, chunks?).await?,
             }
         }
     }
@@ -156,11 +156,11 @@ impl Stream {
 
 /// Sends response chunks at the client's pace.
 pub(super) async fn send(
-    out: &Answers,
-    pieces: impl IntoIterator<Item = Bytes>,
+    out: &ResponseSender,
+    chunks: impl IntoIterator<Item = Bytes>,
 ) -> Result<(), Error> {
-    for piece in pieces {
-        out.send(Ok(piece)).await.map_err(|_| Error::STOPPED)?;
+    for chunk in chunks {
+        out.send(Ok(chunk)).await.map_err(|_| Error::STOPPED)?;
     }
     Ok(())
 }
@@ -172,12 +172,12 @@ impl Etcd {
         &self,
         name: &'static str,
         caller: Caller,
-        work: impl FnOnce(Etcd, Caller, Answers) -> F,
+        work: impl FnOnce(Etcd, Caller, ResponseSender) -> F,
     ) -> Result<Reply, Error> {
         if self.parts.backend.listeners.are_closing() {
             return Err(Error::STOPPED);
         }
-        let (out, pieces) = mpsc::channel(1);
+        let (out, chunks) = mpsc::channel(1);
         let work = Box::pin(work(self.clone(), caller.clone(), out.clone()));
         let etcd = self.clone();
         self.host.spawn(name, async move {
@@ -187,12 +187,12 @@ impl Etcd {
                 let _ = out.send(Err(error)).await;
             }
         });
-        Ok(Reply::Many(pieces))
+        Ok(Reply::Many(chunks))
     }
 
     pub(super) fn watch(&self, caller: Caller, requests: Requests) -> Result<Reply, Error> {
         self.stream("etcd-watch", caller, async |etcd, caller, out| {
-            let stream = Stream::open(&etcd, caller.who.clone());
+            let stream = Stream::open(&etcd, caller.principal.clone());
             stream.serve(&caller, requests, &out).await
         })
     }

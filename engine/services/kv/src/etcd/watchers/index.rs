@@ -5,15 +5,15 @@ use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A stream ID, and a watcher ID within that stream.
-pub type Place = (u64, i64);
+pub type WatcherKey = (u64, i64);
 
 #[derive(Debug, Default)]
 pub struct Index {
-    keys: BTreeMap<Bytes, BTreeSet<Place>>,
+    keys: BTreeMap<Bytes, BTreeSet<WatcherKey>>,
     /// Prefixes by length, since a key has exactly one prefix of each length.
-    prefixes: BTreeMap<usize, BTreeMap<Bytes, BTreeSet<Place>>>,
+    prefixes: BTreeMap<usize, BTreeMap<Bytes, BTreeSet<WatcherKey>>>,
     /// All other ranges, by start and end. They are rare, and are scanned linearly.
-    ranges: BTreeMap<(Bytes, Option<Bytes>), BTreeSet<Place>>,
+    ranges: BTreeMap<(Bytes, Option<Bytes>), BTreeSet<WatcherKey>>,
 }
 
 enum Shape {
@@ -30,18 +30,18 @@ fn shape(keys: &KeyRange) -> Shape {
     }
 }
 
-fn take_out<K: Ord>(map: &mut BTreeMap<K, BTreeSet<Place>>, key: &K, place: Place) {
-    let places = map.get_mut(key).expect("it was inserted");
-    places.remove(&place);
-    if places.is_empty() {
+fn take_out<K: Ord>(map: &mut BTreeMap<K, BTreeSet<WatcherKey>>, key: &K, watcher_key: WatcherKey) {
+    let watchers = map.get_mut(key).expect("it was inserted");
+    watchers.remove(&watcher_key);
+    if watchers.is_empty() {
         map.remove(key);
     }
 }
 
 impl Index {
-    pub fn insert(&mut self, keys: &KeyRange, place: Place) {
+    pub fn insert(&mut self, keys: &KeyRange, watcher_key: WatcherKey) {
         let start = keys.start().clone();
-        let places = match shape(keys) {
+        let watchers = match shape(keys) {
             Shape::Key => self.keys.entry(start).or_default(),
             Shape::Prefix => {
                 let of_length = self.prefixes.entry(start.len()).or_default();
@@ -49,16 +49,16 @@ impl Index {
             }
             Shape::Other => self.ranges.entry((start, keys.end().cloned())).or_default(),
         };
-        places.insert(place);
+        watchers.insert(watcher_key);
     }
 
-    pub fn remove(&mut self, keys: &KeyRange, place: Place) {
+    pub fn remove(&mut self, keys: &KeyRange, watcher_key: WatcherKey) {
         let start = keys.start();
         match shape(keys) {
-            Shape::Key => take_out(&mut self.keys, start, place),
+            Shape::Key => take_out(&mut self.keys, start, watcher_key),
             Shape::Prefix => {
                 let of_length = self.prefixes.entry(start.len()).or_default();
-                take_out(of_length, start, place);
+                take_out(of_length, start, watcher_key);
                 if of_length.is_empty() {
                     self.prefixes.remove(&start.len());
                 }
@@ -66,12 +66,12 @@ impl Index {
             Shape::Other => take_out(
                 &mut self.ranges,
                 &(start.clone(), keys.end().cloned()),
-                place,
+                watcher_key,
             ),
         }
     }
 
-    pub fn find<'a>(&'a self, key: &'a [u8]) -> impl Iterator<Item = Place> {
+    pub fn find<'a>(&'a self, key: &'a [u8]) -> impl Iterator<Item = WatcherKey> {
         let lengths = self.prefixes.range(..=key.len());
         let prefixes = lengths.filter_map(|(length, all)| all.get(&key[..*length]));
         let begun = self
@@ -80,7 +80,7 @@ impl Index {
             .take_while(move |((start, _), _)| start <= key);
         let ranges = begun.filter(move |((_, end), _)| end.as_ref().is_none_or(|end| key < end));
         let sets = self.keys.get(key).into_iter().chain(prefixes);
-        sets.chain(ranges.map(|(_, places)| places))
+        sets.chain(ranges.map(|(_, watchers)| watchers))
             .flatten()
             .copied()
     }

@@ -11,13 +11,13 @@ mod tests;
 
 use super::{
     outbox::{Outbox, encoded},
-    users::{Users, Who},
+    users::{Principal, Users},
 };
 use crate::{Change, EtcdMutant, KeyRange, Kv};
 use bytes::Bytes;
 use holdfast_etcd::{Error, messages::*};
 use holdfast_planted::planted;
-use index::{Index, Place};
+use index::{Index, WatcherKey};
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
@@ -69,7 +69,7 @@ impl Watcher {
 
 #[derive(Debug)]
 struct Stream {
-    who: Who,
+    principal: Principal,
     watchers: BTreeMap<i64, Watcher>,
     /// The watchers that are behind, in round-robin order.
     behind: VecDeque<i64>,
@@ -104,7 +104,7 @@ pub struct Watchers {
     bounds: Bounds,
     mutant: Option<EtcdMutant>,
     /// The number of events delivered to watchers.
-    pub told: u64,
+    pub delivered: u64,
 }
 
 /// Formats a cancellation reason exactly as etcd clients expect it.
@@ -123,7 +123,7 @@ impl Watchers {
             users: Arc::default(),
             bounds,
             mutant,
-            told: 0,
+            delivered: 0,
         }
     }
 
@@ -139,10 +139,10 @@ impl Watchers {
     }
 
     /// Opens a stream. `wake` is notified when it has responses, or watchers that are behind.
-    pub fn open(&mut self, who: Who, wake: Arc<Notify>) -> u64 {
+    pub fn open(&mut self, principal: Principal, wake: Arc<Notify>) -> u64 {
         self.next_stream += 1;
         let stream = Stream {
-            who,
+            principal,
             watchers: BTreeMap::new(),
             behind: VecDeque::new(),
             outbox: Outbox::default(),
@@ -167,15 +167,15 @@ impl Watchers {
     }
 
     /// Rejects a request to create a watcher. `now` is the store's revision.
-    pub fn refuse(&mut self, stream: u64, cancel_reason: String, now: u64) {
-        let answer = WatchResponse {
+    pub fn reject(&mut self, stream: u64, cancel_reason: String, now: u64) {
+        let response = WatchResponse {
             watch_id: NOBODY,
             created: true,
             canceled: true,
             cancel_reason,
             ..WatchResponse::default()
         };
-        self.stream(stream).outbox.tell(answer, now);
+        self.stream(stream).outbox.push_response(response, now);
     }
 
     /// Creates a watcher of `keys`. `now` is the store's revision.
@@ -194,7 +194,7 @@ impl Watchers {
             _ => None,
         };
         if let Some(rejection) = rejection {
-            return self.refuse(number, rejection, now);
+            return self.reject(number, rejection, now);
         }
         if self.count == 0 {
             self.revision = now;
@@ -221,20 +221,20 @@ impl Watchers {
             is_active: false,
         };
         stream.watchers.insert(watch_id, watcher);
-        let answer = WatchResponse {
+        let response = WatchResponse {
             watch_id,
             created: true,
             ..WatchResponse::default()
         };
-        stream.outbox.tell(answer, now);
+        stream.outbox.push_response(response, now);
         if next <= self.revision.max(now) {
             stream.fall_behind(watch_id, next);
         }
     }
 
     /// Cancels the watcher with the response's ID, if it exists, and notifies its client.
-    pub fn cancel(&mut self, number: u64, answer: WatchResponse, revision: u64) {
-        let (stream, id) = (self.stream(number), answer.watch_id);
+    pub fn cancel(&mut self, number: u64, response: WatchResponse, revision: u64) {
+        let (stream, id) = (self.stream(number), response.watch_id);
         let Some(watcher) = stream.watchers.remove(&id) else {
             return;
         };
@@ -242,7 +242,13 @@ impl Watchers {
             stream.behind.retain(|other| *other != id);
         }
         let canceled = true;
-        (stream.outbox).tell(WatchResponse { canceled, ..answer }, revision);
+        (stream.outbox).push_response(
+            WatchResponse {
+                canceled,
+                ..response
+            },
+            revision,
+        );
         stream.wake.notify_one();
         self.index.remove(&watcher.keys, (number, id));
         self.count -= 1;
@@ -256,7 +262,7 @@ impl Watchers {
         let is_hasty = planted!(self.mutant, EtcdMutant::ProgressAheadOfEvents);
         let stream = self.stream(stream);
         match is_hasty || stream.watchers.is_empty() {
-            true => stream.outbox.tell(progress_of(NOBODY), now),
+            true => stream.outbox.push_response(progress_of(NOBODY), now),
             false => stream.progress = Some(now),
         }
     }
@@ -269,7 +275,7 @@ impl Watchers {
             let is_quiet = !std::mem::take(&mut watcher.is_active);
             let is_level = !watcher.is_behind && watcher.next <= revision + 1;
             if watcher.request.progress_notify && is_quiet && is_level {
-                stream.outbox.tell(progress_of(*id), revision);
+                stream.outbox.push_response(progress_of(*id), revision);
             }
         }
     }
@@ -278,12 +284,17 @@ impl Watchers {
     pub fn take(&mut self, stream: u64) -> (Outbox, bool) {
         let revision = self.revision;
         let stream = self.stream(stream);
-        if stream.progress.is_some_and(|least| least <= revision)
+        if stream
+            .progress
+            .is_some_and(|min_revision| min_revision <= revision)
             && stream.behind.is_empty()
-            && stream.watchers.values().all(|one| one.next <= revision + 1)
+            && stream
+                .watchers
+                .values()
+                .all(|watcher| watcher.next <= revision + 1)
         {
             stream.progress = None;
-            stream.outbox.tell(progress_of(NOBODY), revision);
+            stream.outbox.push_response(progress_of(NOBODY), revision);
         }
         let outbox = std::mem::take(&mut stream.outbox);
         (outbox, !stream.behind.is_empty())
@@ -299,7 +310,7 @@ impl Watchers {
         // After installing another member's snapshot, the new revisions may total gigabytes.
         if first < store.swept_revision() || store.is_in_file(first) {
             for stream in self.streams.values_mut() {
-                let starts = stream.watchers.iter().map(|(id, one)| (*id, one.next));
+                let starts = stream.watchers.iter().map(|(id, entry)| (*id, entry.next));
                 for (id, start) in starts.collect::<Vec<_>>() {
                     stream.fall_behind(id, start.max(first));
                 }
@@ -310,7 +321,11 @@ impl Watchers {
             }
         }
         self.revision = store.revision();
-        for stream in self.streams.values().filter(|one| one.progress.is_some()) {
+        for stream in self
+            .streams
+            .values()
+            .filter(|entry| entry.progress.is_some())
+        {
             stream.wake.notify_one();
         }
     }
@@ -325,24 +340,28 @@ impl Watchers {
         for (number, stream) in &self.streams {
             for (id, watcher) in &stream.watchers {
                 let keys = checked_keys(&watcher.keys, self.mutant);
-                if !self.users.may_watch(&stream.who, &keys) {
+                if !self.users.may_watch(&stream.principal, &keys) {
                     denied.push((*number, *id));
                 }
             }
         }
         for (stream, watch_id) in denied {
-            let answer = WatchResponse {
+            let response = WatchResponse {
                 cancel_reason: reason(&Error::PERMISSION_DENIED),
                 ..progress_of(watch_id)
             };
-            self.cancel(stream, answer, 0);
+            self.cancel(stream, response, 0);
         }
     }
 
     fn spread(&mut self, store: &Kv, revision: u64, changes: &[Change]) {
-        let mut hits: Vec<(Place, usize)> = Vec::new();
+        let mut hits: Vec<(WatcherKey, usize)> = Vec::new();
         for (at, change) in changes.iter().enumerate() {
-            hits.extend(self.index.find(&change.key).map(|place| (place, at)));
+            hits.extend(
+                self.index
+                    .find(&change.key)
+                    .map(|watcher_key| (watcher_key, at)),
+            );
         }
         if hits.is_empty() {
             return;
@@ -354,17 +373,17 @@ impl Watchers {
             let (number, id) = own[0].0;
             let stream = self.streams.get_mut(&number).expect("it is indexed");
             let watcher = stream.watchers.get_mut(&id).expect("it is indexed");
-            let is_wanted = |at: &usize| watcher.wants(&changes[*at]);
-            let mut wanted = own.iter().map(|hit| hit.1).filter(is_wanted).peekable();
-            if watcher.is_behind || revision < watcher.next || wanted.peek().is_none() {
+            let is_match = |at: &usize| watcher.wants(&changes[*at]);
+            let mut matching = own.iter().map(|hit| hit.1).filter(is_match).peekable();
+            if watcher.is_behind || revision < watcher.next || matching.peek().is_none() {
                 continue;
             }
             if stream.outbox.bytes() >= self.bounds.stream_bytes {
                 stream.fall_behind(id, revision);
                 continue;
             }
-            let told = wanted.map(|at| {
-                self.told += 1;
+            let encoded = matching.map(|at| {
+                self.delivered += 1;
                 let event = &mut events[at][usize::from(watcher.request.prev_kv)];
                 let encode = || describe(store, watcher, &changes[at], revision, 0);
                 event.get_or_insert_with(encode).clone()
@@ -372,7 +391,7 @@ impl Watchers {
             if stream.outbox.bytes() == 0 {
                 stream.wake.notify_one();
             }
-            (stream.outbox).add((id, revision), told, watcher.fragment(self.bounds));
+            (stream.outbox).add((id, revision), encoded, watcher.fragment(self.bounds));
             watcher.is_active = true;
         }
     }
@@ -393,16 +412,16 @@ impl Watchers {
         }
     }
 
-    fn read_on(&mut self, (number, id): Place, store: &Kv, left: &mut usize) {
+    fn read_on(&mut self, (number, id): WatcherKey, store: &Kv, left: &mut usize) {
         let stream = self.streams.get_mut(&number).expect("it is open");
         let watcher = stream.watchers.get_mut(&id).expect("it is behind");
         let floor = store.compact_revision();
         if watcher.next < floor && !planted!(self.mutant, EtcdMutant::SlowWatcherSkips) {
-            let answer = WatchResponse {
+            let response = WatchResponse {
                 compact_revision: floor as i64,
                 ..progress_of(id)
             };
-            return self.cancel(number, answer, 0);
+            return self.cancel(number, response, 0);
         }
         let mut next = watcher.next.max(store.revision() + 1);
         for (revision, changes) in store.changes_from(watcher.next.max(floor)) {
@@ -414,19 +433,22 @@ impl Watchers {
                 .iter()
                 .map(|change| 1 + change.bytes() / CHANGE_BYTES);
             *left = left.saturating_sub(cost.sum());
-            let is_wanted = |c: &&Change| watcher.keys.contains(&c.key) && watcher.wants(c);
-            let wanted = changes.iter().filter(is_wanted);
-            let told = wanted.map(|change| describe(store, watcher, change, revision, floor));
-            let (mut told, fragment) = (told.collect::<Vec<_>>(), watcher.fragment(self.bounds));
-            self.told += told.len() as u64;
-            if told.len() > 1 && planted!(self.mutant, EtcdMutant::RevisionSplit) {
-                stream.outbox.add((id, revision), told.drain(..1), fragment);
-                stream.outbox.seal();
-            }
-            if !told.is_empty() {
+            let is_match = |c: &&Change| watcher.keys.contains(&c.key) && watcher.wants(c);
+            let matching = changes.iter().filter(is_match);
+            let events = matching.map(|change| describe(store, watcher, change, revision, floor));
+            let (mut events, fragment) =
+                (events.collect::<Vec<_>>(), watcher.fragment(self.bounds));
+            self.delivered += events.len() as u64;
+            if events.len() > 1 && planted!(self.mutant, EtcdMutant::RevisionSplit) {
                 stream
                     .outbox
-                    .add((id, revision), told.into_iter(), fragment);
+                    .add((id, revision), events.drain(..1), fragment);
+                stream.outbox.seal();
+            }
+            if !events.is_empty() {
+                stream
+                    .outbox
+                    .add((id, revision), events.into_iter(), fragment);
                 watcher.is_active = true;
             }
         }

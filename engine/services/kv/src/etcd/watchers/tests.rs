@@ -22,29 +22,29 @@ fn drain(watchers: &mut Watchers, stream: u64, store: &Kv) -> Vec<WatchResponse>
     let mut frames = Deframer::new(usize::MAX);
     loop {
         let (outbox, is_behind) = watchers.take(stream);
-        let pieces = outbox.into_pieces(ResponseHeader::default());
-        pieces.into_iter().for_each(|piece| frames.push(piece));
+        let chunks = outbox.into_chunks(ResponseHeader::default());
+        chunks.into_iter().for_each(|chunk| frames.push(chunk));
         if !is_behind {
             let messages = std::iter::from_fn(|| frames.message().expect("a frame"));
             return messages
-                .map(|one| Message::decode(one).expect("an answer"))
+                .map(|message| Message::decode(message).expect("an answer"))
                 .collect();
         }
         watchers.catch_up(stream, store);
     }
 }
 
-fn revisions(answers: &[WatchResponse], id: i64) -> Vec<i64> {
-    let own = answers.iter().filter(|answer| answer.watch_id == id);
+fn revisions(responses: &[WatchResponse], id: i64) -> Vec<i64> {
+    let own = responses.iter().filter(|response| response.watch_id == id);
     let pairs = own
-        .flat_map(|answer| &answer.events)
+        .flat_map(|response| &response.events)
         .flat_map(|event| &event.kv);
     pairs.map(|pair| pair.mod_revision).collect()
 }
 
 fn watching(ranges: &[KeyRange]) -> (Watchers, u64) {
     let mut watchers = Watchers::new(BOUNDS, None);
-    let stream = watchers.open(Who::Anonymous, Arc::default());
+    let stream = watchers.open(Principal::Anonymous, Arc::default());
     for keys in ranges {
         watchers.create(stream, keys.clone(), WatchCreateRequest::default(), 1);
     }
@@ -65,12 +65,12 @@ fn a_full_stream_holds_little_and_misses_nothing() {
     }
     assert!(watchers.stream(stream).outbox.bytes() < 2 * BOUNDS.stream_bytes);
     watchers.request_progress(stream, store.revision());
-    let answers = drain(&mut watchers, stream, &store);
-    for (id, places) in [(0, &[0][..]), (1, &[0, 1]), (2, &[1, 2])] {
-        let expected = (2..102).filter(|revision| places.contains(&((revision - 2) % 4)));
-        assert_eq!(revisions(&answers, id), expected.collect::<Vec<_>>());
+    let responses = drain(&mut watchers, stream, &store);
+    for (id, key_indexes) in [(0, &[0][..]), (1, &[0, 1]), (2, &[1, 2])] {
+        let expected = (2..102).filter(|revision| key_indexes.contains(&((revision - 2) % 4)));
+        assert_eq!(revisions(&responses, id), expected.collect::<Vec<_>>());
     }
-    let last = answers.last().expect("answers");
+    let last = responses.last().expect("answers");
     assert_eq!(last.watch_id, NOBODY, "the progress comes after all events");
     assert_eq!(
         last.header.as_ref().map(|header| header.revision),
@@ -81,7 +81,10 @@ fn a_full_stream_holds_little_and_misses_nothing() {
 #[test]
 fn a_compaction_cancels_only_the_watchers_that_are_behind() {
     let (mut watchers, slow) = watching(&[KeyRange::key("a")]);
-    let (quick, mut store) = (watchers.open(Who::Anonymous, Arc::default()), Kv::new());
+    let (quick, mut store) = (
+        watchers.open(Principal::Anonymous, Arc::default()),
+        Kv::new(),
+    );
     watchers.create(quick, KeyRange::key("b"), WatchCreateRequest::default(), 1);
     for key in ["a", "a", "a", "b", "a"] {
         put(&mut store, key);
@@ -89,8 +92,8 @@ fn a_compaction_cancels_only_the_watchers_that_are_behind() {
     store.raise_floor(6).expect("a revision");
     watchers.advance(&store);
     assert_eq!(revisions(&drain(&mut watchers, quick, &store), 0), [5]);
-    let answers = drain(&mut watchers, slow, &store);
-    let last = answers.last().expect("answers");
+    let responses = drain(&mut watchers, slow, &store);
+    let last = responses.last().expect("answers");
     assert_eq!((last.canceled, last.compact_revision), (true, 6));
     assert_eq!(watchers.counts(), [2, 1, 0]);
 }

@@ -100,7 +100,7 @@ fn ranges_are_cut_where_the_limit_says() {
 }
 
 #[test]
-fn conditions_are_kept() {
+fn conditions_are_enforced() {
     let node = TestNode::start();
     let put = |condition: &str| node.request("PUT", "/v1/kv/keys/a", &[condition], b"v");
     put("If-Match: *").expect_problem(412, "precondition-failed");
@@ -137,7 +137,7 @@ fn transactions_do_one_branch() {
         (&json!(false), &json!(3))
     );
     assert_eq!(not["results"][0]["range"]["kvs"][0]["key"], "b");
-    for (what, txn) in [
+    for (label, txn) in [
         (
             "put twice",
             r#"{"success": [{"put": {"key": "a", "value": ""}}, {"put": {"key": "a", "value": ""}}]}"#,
@@ -155,7 +155,7 @@ fn transactions_do_one_branch() {
         let problem = node
             .post("/v1/kv/txn", txn)
             .expect_problem(400, "bad-request");
-        assert!(problem["detail"].is_string(), "{what}");
+        assert!(problem["detail"].is_string(), "{label}");
     }
 }
 
@@ -193,7 +193,7 @@ fn a_session_makes_a_retry_harmless() {
 }
 
 #[test]
-fn what_is_over_a_limit_is_refused_and_changes_nothing() {
+fn what_is_over_a_limit_is_rejected_and_changes_nothing() {
     let node = TestNode::start_with(|config| {
         config.limits.key_bytes = 10;
         config.limits.value_bytes = 100;
@@ -216,10 +216,10 @@ fn what_is_over_a_limit_is_refused_and_changes_nothing() {
          32\r\n{0}\r\n32\r\n{0}\r\n1\r\nx\r\n0\r\n\r\n",
         "v".repeat(50)
     );
-    let answer = node.exchange(chunked.as_bytes());
+    let response = node.exchange(chunked.as_bytes());
     assert!(
-        answer.starts_with("HTTP/1.1 413 ") && answer.contains("problem:too-large"),
-        "{answer}"
+        response.starts_with("HTTP/1.1 413 ") && response.contains("problem:too-large"),
+        "{response}"
     );
     // In a transaction: 101 bytes in base64.
     let txn = format!(
@@ -253,7 +253,7 @@ fn what_is_over_a_limit_is_refused_and_changes_nothing() {
 }
 
 #[test]
-fn what_cannot_be_understood_is_refused() {
+fn what_cannot_be_understood_is_rejected() {
     let node = TestNode::start();
     for target in [
         "/v1",
@@ -332,7 +332,7 @@ fn the_past_is_readable_down_to_the_compaction() {
 }
 
 #[test]
-fn a_node_tells_of_itself() {
+fn a_node_reports_its_status() {
     let node = TestNode::start();
     node.put("a", "1").expect_json();
     let status = node.get("/v1/status?digest").expect_json();

@@ -62,20 +62,23 @@ fn a_key_goes_with_its_lease_in_both_interfaces() {
 #[test]
 fn a_lock_has_one_holder_and_a_rising_fence() {
     let node = TestNode::start();
-    let (one, other) = (grant(&node, "60"), grant(&node, "60"));
-    let held = lock(&node, &one).expect_json();
+    let (lease, other) = (grant(&node, "60"), grant(&node, "60"));
+    let acquired = lock(&node, &lease).expect_json();
     assert_eq!(
-        lock(&node, &one).expect_json(),
-        held,
+        lock(&node, &lease).expect_json(),
+        acquired,
         "asking again changes nothing"
     );
     lock(&node, &other).expect_problem(409, "wrong-status");
     let candidates = || node.get("/v1/kv/range?prefix=jobs/").expect_json()["count"].clone();
     wait_for("the loser to leave the queue", || candidates() == 1);
-    node.post("/v1/kv/unlock", &json!({"key": held["key"]}).to_string())
-        .expect_json();
+    node.post(
+        "/v1/kv/unlock",
+        &json!({"key": acquired["key"]}).to_string(),
+    )
+    .expect_json();
     let next = lock(&node, &other).expect_json();
-    assert!(next["fence"].as_u64() > held["fence"].as_u64());
+    assert!(next["fence"].as_u64() > acquired["fence"].as_u64());
 }
 
 #[test]

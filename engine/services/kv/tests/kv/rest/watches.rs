@@ -16,7 +16,7 @@ fn revisions(watch: &mut Watch, count: usize) -> Vec<u64> {
 }
 
 #[test]
-fn a_watch_tells_the_past_and_then_what_happens() {
+fn a_watch_delivers_past_and_then_live_events() {
     let node = TestNode::start();
     for key in ["a/1", "b/1", "a/2"] {
         node.put(key, "v").expect_json();
@@ -116,13 +116,13 @@ fn a_quiet_watch_of_a_busy_store_gives_signs_of_life() {
         TestNode::start_with(|config| config.limits.watch_progress = Duration::from_millis(300));
     let mut watch = Watch::open(&node, "key=a", "");
     assert_eq!(watch.line()["type"], "created");
-    let heard = std::thread::spawn(move || watch.line());
+    let reader = std::thread::spawn(move || watch.line());
     // Far more often than the watch is quiet for.
     wait_for("a sign of life", || {
         node.put("b", "1").expect_json();
-        heard.is_finished()
+        reader.is_finished()
     });
-    let line = heard.join().expect("a line");
+    let line = reader.join().expect("a line");
     assert_eq!(line["type"], "progress", "{line}");
     assert!(line["revision"].as_u64() > Some(1), "{line}");
 }
@@ -170,9 +170,9 @@ fn what_was_compacted_cannot_be_watched() {
     node.post("/v1/kv/compact", "{\"revision\": 3}")
         .expect_json();
     for from in [0, 1, 2] {
-        let answer = node.get(&format!("/v1/kv/watch?prefix=&from_revision={from}"));
+        let response = node.get(&format!("/v1/kv/watch?prefix=&from_revision={from}"));
         assert_eq!(
-            answer.expect_problem(410, "compacted")["compact_revision"],
+            response.expect_problem(410, "compacted")["compact_revision"],
             3
         );
     }
@@ -183,12 +183,12 @@ fn what_was_compacted_cannot_be_watched() {
 #[test]
 fn watches_are_counted_and_given_back() {
     let node = TestNode::start_with(|config| config.limits.watches = 2);
-    let one = Watch::open(&node, "key=a", "");
+    let first = Watch::open(&node, "key=a", "");
     let _two = Watch::open(&node, "key=a", "");
-    let refused = node.get("/v1/kv/watch?key=a");
-    refused.expect_problem(503, "overloaded");
-    assert!(refused.headers.contains_key("retry-after"));
-    drop(one);
+    let rejected = node.get("/v1/kv/watch?key=a");
+    rejected.expect_problem(503, "overloaded");
+    assert!(rejected.headers.contains_key("retry-after"));
+    drop(first);
     // The node notices when it next looks at the connection.
     let query = "/v1/kv/watch?key=a&nonsense";
     node.get(query).expect_problem(400, "bad-request");

@@ -67,8 +67,8 @@ impl Input {
             self.block += READ_AT_ONCE;
             self.next = self.pairs.next();
         }
-        if let Some((_, place)) = &mut self.next {
-            *place += self.shift;
+        if let Some((_, position)) = &mut self.next {
+            *position += self.shift;
         }
         Ok(())
     }

@@ -3,15 +3,16 @@
 //! Parts are immutable. Indexes are merged as they accumulate, so that a lookup by id or account searches only a few.
 
 mod filter;
+mod full;
 mod merge;
 mod pairs;
 mod part;
 mod query;
 mod run;
 mod unsorted;
-mod whole;
 
 use crate::Mutant;
+pub use full::Whole;
 use holdfast_host::Disk;
 use holdfast_ledger::Memory;
 use holdfast_planted::planted;
@@ -28,7 +29,6 @@ use std::{
     path::Path,
 };
 use unsorted::Unsorted;
-pub use whole::Whole;
 
 /// The number of pairs that each merge copies per new record. Every record adds fewer, so a merge finishes before the
 /// next one of its size is due.
@@ -87,11 +87,11 @@ impl Archive {
         let Some((state, others)) = version.segments.split_first() else {
             return Ok(None);
         };
-        let damaged = |why: String| io::Error::new(io::ErrorKind::InvalidData, why);
+        let corrupt = |reason: String| io::Error::new(io::ErrorKind::InvalidData, reason);
         let note: Note = postcard::from_bytes(&version.note)
-            .map_err(|error| damaged(format!("invalid file manifest: {error}")))?;
+            .map_err(|error| corrupt(format!("invalid file manifest: {error}")))?;
         if note.parts.len() + note.runs.len() != others.len() {
-            return Err(damaged("the file manifest does not match the files".into()).into());
+            return Err(corrupt("the file manifest does not match the files".into()).into());
         }
         let (parts, runs) = others.split_at(note.parts.len());
         for (segment, info) in parts.iter().zip(note.parts) {
@@ -107,7 +107,7 @@ impl Archive {
             disk,
             reader: &reader,
             at: 0,
-            piece: io::Cursor::default(),
+            chunk: io::Cursor::default(),
             failed: None,
         };
         let read = read(note.applied, &mut source);
@@ -117,7 +117,7 @@ impl Archive {
             return Err(error);
         }
         self.begin_merges(disk)?;
-        read.map(Some).map_err(|why| damaged(why).into())
+        read.map(Some).map_err(|reason| corrupt(reason).into())
     }
 
     /// Writes a part of the history, and its index.
@@ -127,28 +127,28 @@ impl Archive {
             .last()
             .map_or(0, |part| part.info.base + part.len());
         let part = Part::write(disk, &mut self.segments, base, history)?;
-        let (mut pairs, mut place) = (Unsorted::with_capacity(part.len() as usize), 0);
+        let (mut pairs, mut position) = (Unsorted::with_capacity(part.len() as usize), 0);
         let (mut ids, mut smallest, mut largest) = (0, u128::MAX, 0);
         let mut note = |id: u128| {
             (smallest, largest) = (id.min(smallest), id.max(largest));
             ids += 1;
         };
         for event in history.packed_transfers() {
-            note(pairs.add_event(event, place));
-            place += 1;
+            note(pairs.add_event(event, position));
+            position += 1;
         }
         for event in history.packed_expiries() {
-            pairs.add_event(event, place);
-            place += 1;
+            pairs.add_event(event, position);
+            position += 1;
         }
         for id in history.burnt() {
             note(*id);
             if !planted!(self.mutant, BurntIdsForgotten) {
-                pairs.add(Kind::Id, 0, *id, place);
+                pairs.add(Kind::Id, 0, *id, position);
             }
-            place += 1;
+            position += 1;
         }
-        let indexed = place - u32::from(planted!(self.mutant, LastOfPartNotFound));
+        let indexed = position - u32::from(planted!(self.mutant, LastOfPartNotFound));
         let range = smallest..=largest;
         let mut builder = Builder::begin(disk, &mut self.segments, (base, 1), ids, range)?;
         for pair in pairs.sorted().filter(|pair| pair.1 < indexed) {
@@ -280,24 +280,24 @@ struct Source<'a> {
     disk: &'a mut dyn Disk,
     reader: &'a SegmentReader,
     at: u64,
-    piece: io::Cursor<Vec<u8>>,
+    chunk: io::Cursor<Vec<u8>>,
     /// The disk error, kept separately because a parser would report it as invalid content.
     failed: Option<SegmentsError>,
 }
 
 impl Read for Source<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let read = self.piece.read(buffer)?;
+        let read = self.chunk.read(buffer)?;
         if read > 0 || buffer.is_empty() {
             return Ok(read);
         }
-        let piece = self.reader.read(self.disk, self.at, READ_BYTES);
-        let piece = piece.map_err(|error| {
+        let chunk = self.reader.read(self.disk, self.at, READ_BYTES);
+        let chunk = chunk.map_err(|error| {
             self.failed = Some(error);
             io::Error::other("cannot read the segment")
         })?;
-        self.at += piece.len() as u64;
-        self.piece = io::Cursor::new(piece);
-        self.piece.read(buffer)
+        self.at += chunk.len() as u64;
+        self.chunk = io::Cursor::new(chunk);
+        self.chunk.read(buffer)
     }
 }

@@ -9,11 +9,11 @@ pub(super) type Pair = (u64, u32);
 /// The size of a block, in bytes.
 pub(super) const BLOCK: usize = 4 << 10;
 /// Maximum encoded size of a pair, in bytes.
-const MOST: usize = 15;
+const MAX_PAIR_BYTES: usize = 15;
 
 /// Returns a number with the order of the pair, which compares without a branch. Its low 32 bits are zero.
-pub(super) fn rank((key, place): Pair) -> u128 {
-    u128::from(key) << 64 | u128::from(place) << 32
+pub(super) fn rank((key, position): Pair) -> u128 {
+    u128::from(key) << 64 | u128::from(position) << 32
 }
 
 /// Packs ascending pairs into blocks.
@@ -30,17 +30,17 @@ impl Packer {
     #[inline(always)]
     pub fn add(&mut self, pair: Pair) -> Option<Vec<u8>> {
         let is_first = self.firsts.is_empty();
-        if is_first || self.block.len() + MOST > BLOCK {
+        if is_first || self.block.len() + MAX_PAIR_BYTES > BLOCK {
             self.firsts.push(pair);
             self.last = pair;
             return (!is_first).then(|| self.cut());
         }
-        let (key, place) = (pair.0 - self.last.0, pair.1);
+        let (key, position) = (pair.0 - self.last.0, pair.1);
         if key == 0 {
-            varint::write(&mut self.block, u64::from(place - self.last.1) << 1);
+            varint::write(&mut self.block, u64::from(position - self.last.1) << 1);
         } else {
             varint::write(&mut self.block, key << 1 | 1);
-            varint::write(&mut self.block, place.into());
+            varint::write(&mut self.block, position.into());
         }
         self.last = pair;
         None

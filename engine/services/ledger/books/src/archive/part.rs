@@ -52,7 +52,7 @@ pub(super) enum Record<'a> {
 #[derive(Debug, Default)]
 pub(super) struct LastPage {
     /// The part's base, and the number of the page.
-    place: (u64, usize),
+    key: (u64, usize),
     bytes: Vec<u8>,
 }
 
@@ -188,9 +188,9 @@ impl Part {
         let (pages, first) = self.pages(events);
         let within = (number - first) as usize;
         if events == Events::Expiries && within >= self.info.expiries as usize {
-            let place = within - self.info.expiries as usize;
-            let start = self.info.bytes as usize + place * ID;
-            let id = segments.piece(disk, self.segment, start as u64, ID)?;
+            let index = within - self.info.expiries as usize;
+            let start = self.info.bytes as usize + index * ID;
+            let id = segments.read_range(disk, self.segment, start as u64, ID)?;
             let id = u128::from_le_bytes(id.try_into().map_err(|_| self.cut_short())?);
             return Ok(Record::Burnt(id));
         }
@@ -227,13 +227,13 @@ impl Part {
         last: &mut LastPage,
         page: usize,
     ) -> Result<(), SegmentsError> {
-        let place = (self.info.base, page);
-        if last.place != place || last.bytes.is_empty() {
+        let key = (self.info.base, page);
+        if last.key != key || last.bytes.is_empty() {
             let start = self.pages[page].start as usize;
             let next = self.pages.get(page + 1).map(|page| page.start);
             let end = next.unwrap_or(self.info.bytes) as usize;
-            last.bytes = segments.piece(disk, self.segment, start as u64, end - start)?;
-            last.place = place;
+            last.bytes = segments.read_range(disk, self.segment, start as u64, end - start)?;
+            last.key = key;
         }
         Ok(())
     }

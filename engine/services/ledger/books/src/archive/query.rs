@@ -28,8 +28,8 @@ impl List {
         for cursor in &mut self.0 {
             let found = run.seek(disk, segments, cursor, from, order)?;
             nearest = match (nearest, found, order) {
-                (Some(one), Some(other), Order::OldestFirst) => Some(other.min(one)),
-                (one, other, _) => one.max(other),
+                (Some(left), Some(other), Order::OldestFirst) => Some(other.min(left)),
+                (left, other, _) => left.max(other),
             };
         }
         Ok(nearest)
@@ -60,19 +60,21 @@ impl Archive {
     fn record<T>(
         &self,
         disk: &mut dyn Disk,
-        place: u64,
+        position: u64,
         read: impl FnOnce(Record<'_>) -> T,
     ) -> Result<T, SegmentsError> {
-        let after = self.parts.partition_point(|part| part.info.base <= place);
+        let after = self
+            .parts
+            .partition_point(|part| part.info.base <= position);
         let part = &self.parts[after - 1];
-        let number = (place - part.info.base) as u32;
+        let number = (position - part.info.base) as u32;
         let last = &mut self.last_page.borrow_mut();
         Ok(read(part.read(disk, &self.segments, last, number)?))
     }
 
     /// Passes each record with `key` to `show` until it returns a value. Keys can collide, so `show` must check the
     /// record.
-    fn look<T>(
+    fn lookup<T>(
         &self,
         disk: &mut dyn Disk,
         run: &Run,
@@ -80,14 +82,14 @@ impl Archive {
         show: impl Fn(Record<'_>) -> Option<T>,
     ) -> Result<Option<T>, SegmentsError> {
         let (mut cursor, mut from) = (Cursor::new(key), 0);
-        while let Some(place) =
+        while let Some(position) =
             run.seek(disk, &self.segments, &mut cursor, from, Order::OldestFirst)?
         {
-            let found = self.record(disk, run.info.base + u64::from(place), &show)?;
+            let found = self.record(disk, run.info.base + u64::from(position), &show)?;
             if found.is_some() {
                 return Ok(found);
             }
-            from = place + 1;
+            from = position + 1;
         }
         Ok(None)
     }
@@ -104,7 +106,7 @@ impl Archive {
         }
         let key = key(Kind::Id, 0, id);
         for run in self.runs.iter().rev().filter(|run| run.may_have(id, key)) {
-            let found = self.look(disk, run, key, |record| match record {
+            let found = self.lookup(disk, run, key, |record| match record {
                 Record::Burnt(burnt) => (burnt == id).then_some(Found::Burnt),
                 Record::Event(event) => {
                     let event = event.unpack(|number| accounts.account(number));
@@ -129,7 +131,7 @@ impl Archive {
         }
         let key = key(Kind::Ended, 0, pending_id);
         for run in self.runs.iter().rev() {
-            let found = self.look(disk, run, key, |record| {
+            let found = self.lookup(disk, run, key, |record| {
                 let Record::Event(event) = record else {
                     return None;
                 };
@@ -157,7 +159,7 @@ impl Archive {
     ) -> Result<usize, SegmentsError> {
         let mut lists = lists(query);
         let (from, to) = (query.times.start(), query.times.end().saturating_add(1));
-        let places = self.place_of(disk, *from)?..self.place_of(disk, to)?;
+        let positions = self.position_of(disk, *from)?..self.position_of(disk, to)?;
         let mut shown = 0;
         let mut take = |record: Record<'_>| {
             if let Record::Event(event) = record {
@@ -174,12 +176,12 @@ impl Archive {
         };
         let forwards = query.order == Order::OldestFirst;
         if lists.is_empty() {
-            let mut places = places;
-            while let Some(place) = match forwards {
-                true => places.next(),
-                false => places.next_back(),
+            let mut positions = positions;
+            while let Some(position) = match forwards {
+                true => positions.next(),
+                false => positions.next_back(),
             } {
-                if self.record(disk, place, &mut take)?.is_break() {
+                if self.record(disk, position, &mut take)?.is_break() {
                     break;
                 }
             }
@@ -191,15 +193,15 @@ impl Archive {
                 false => &self.runs[self.runs.len() - 1 - number],
             };
             let base = run.info.base;
-            let within = |place: u64| place.saturating_sub(base).min(u32::MAX.into()) as u32;
-            let within = within(places.start)..within(places.end);
+            let within = |position: u64| position.saturating_sub(base).min(u32::MAX.into()) as u32;
+            let within = within(positions.start)..within(positions.end);
             for list in &mut lists {
                 list.0.iter_mut().for_each(Cursor::forget);
             }
             let mut next = Next::new(within, query.order);
-            while let Some(place) = next.find(disk, &self.segments, run, &mut lists)? {
-                let place = base + u64::from(place);
-                if self.record(disk, place, &mut take)?.is_break() {
+            while let Some(position) = next.find(disk, &self.segments, run, &mut lists)? {
+                let position = base + u64::from(position);
+                if self.record(disk, position, &mut take)?.is_break() {
                     return Ok(shown);
                 }
             }
@@ -226,7 +228,7 @@ impl Archive {
     }
 
     /// Returns the position of the first transfer at or after `time`.
-    fn place_of(&self, disk: &mut dyn Disk, time: u64) -> Result<u64, SegmentsError> {
+    fn position_of(&self, disk: &mut dyn Disk, time: u64) -> Result<u64, SegmentsError> {
         let kind = Events::Transfers;
         // Parts without transfers have timestamp 0, and are skipped like older parts.
         let part = self.parts.iter().find(|part| part.last(kind) >= time);
@@ -273,13 +275,13 @@ impl Archive {
 
 /// An iterator over the intersection of several position lists.
 struct Next {
-    places: Range<u32>,
+    positions: Range<u32>,
     order: Order,
 }
 
 impl Next {
-    fn new(places: Range<u32>, order: Order) -> Self {
-        Next { places, order }
+    fn new(positions: Range<u32>, order: Order) -> Self {
+        Next { positions, order }
     }
 
     fn find(
@@ -290,22 +292,22 @@ impl Next {
         lists: &mut [List],
     ) -> Result<Option<u32>, SegmentsError> {
         let (mut agreed, mut number) = (0, 0);
-        while !self.places.is_empty() {
-            let wanted = match self.order {
-                Order::OldestFirst => self.places.start,
-                Order::NewestFirst => self.places.end - 1,
+        while !self.positions.is_empty() {
+            let target = match self.order {
+                Order::OldestFirst => self.positions.start,
+                Order::NewestFirst => self.positions.end - 1,
             };
             if agreed == lists.len() {
-                self.pass(wanted);
-                return Ok(Some(wanted));
+                self.pass(target);
+                return Ok(Some(target));
             }
-            match lists[number].seek(disk, segments, run, wanted, self.order)? {
-                None => self.places = 0..0,
-                Some(place) if place == wanted => agreed += 1,
-                Some(place) => {
+            match lists[number].seek(disk, segments, run, target, self.order)? {
+                None => self.positions = 0..0,
+                Some(position) if position == target => agreed += 1,
+                Some(position) => {
                     match self.order {
-                        Order::OldestFirst => self.places.start = place,
-                        Order::NewestFirst => self.places.end = place + 1,
+                        Order::OldestFirst => self.positions.start = position,
+                        Order::NewestFirst => self.positions.end = position + 1,
                     }
                     agreed = 1;
                 }
@@ -315,11 +317,11 @@ impl Next {
         Ok(None)
     }
 
-    /// Advances past `place`.
-    fn pass(&mut self, place: u32) {
+    /// Advances past `position`.
+    fn pass(&mut self, position: u32) {
         match self.order {
-            Order::OldestFirst => self.places.start = place + 1,
-            Order::NewestFirst => self.places.end = place,
+            Order::OldestFirst => self.positions.start = position + 1,
+            Order::NewestFirst => self.positions.end = position,
         }
     }
 }

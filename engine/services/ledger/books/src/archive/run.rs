@@ -102,10 +102,10 @@ impl Run {
         reader.close(disk);
         let firsts = firsts?;
         let firsts = firsts.as_chunks::<FIRST>().0.iter().map(|pair| {
-            let (key, place) = pair.split_at(8);
+            let (key, position) = pair.split_at(8);
             (
                 u64::from_le_bytes(key.try_into().expect("eight bytes")),
-                u32::from_le_bytes(place.try_into().expect("four bytes")),
+                u32::from_le_bytes(position.try_into().expect("four bytes")),
             )
         });
         let mut run = Run {
@@ -165,8 +165,8 @@ impl Run {
         from: u32,
         order: Order,
     ) -> Result<Option<u32>, SegmentsError> {
-        let wanted = (cursor.key, from);
-        let after = self.firsts.partition_point(|first| *first <= wanted);
+        let target = (cursor.key, from);
+        let after = self.firsts.partition_point(|first| *first <= target);
         if after == 0 {
             // All pairs sort after the target.
             let first = self.firsts.first().filter(|_| order == Order::OldestFirst);
@@ -179,7 +179,7 @@ impl Run {
             Some(block) if block.0 == number => block,
             _ => {
                 let at = (number * BLOCK) as u64;
-                let bytes = segments.piece(disk, self.segment, at, BLOCK)?;
+                let bytes = segments.read_range(disk, self.segment, at, BLOCK)?;
                 (
                     number,
                     pairs::unpack_key(&bytes, self.firsts[number], cursor.key),
@@ -189,11 +189,11 @@ impl Run {
         let pairs = &cursor.block.insert(block).1;
         let found = match order {
             Order::OldestFirst => {
-                let at = pairs.partition_point(|pair| *pair < wanted);
+                let at = pairs.partition_point(|pair| *pair < target);
                 pairs.get(at).or_else(|| self.firsts.get(after))
             }
             Order::NewestFirst => {
-                let after = pairs.partition_point(|pair| *pair <= wanted);
+                let after = pairs.partition_point(|pair| *pair <= target);
                 after.checked_sub(1).map(|last| &pairs[last])
             }
         };
@@ -272,9 +272,9 @@ impl Builder {
         }
         let firsts = self.packer.firsts;
         let mut list = Vec::with_capacity(firsts.len() * FIRST);
-        for (key, place) in &firsts {
+        for (key, position) in &firsts {
             list.extend(key.to_le_bytes());
-            list.extend(place.to_le_bytes());
+            list.extend(position.to_le_bytes());
         }
         self.writer.write(disk, &list)?;
         let segment = segments.finish(disk, self.writer)?;

@@ -19,28 +19,33 @@ impl Unsorted {
     }
 
     #[inline(always)]
-    pub fn add(&mut self, kind: Kind, field: usize, value: u128, place: u32) {
-        self.0[kind as usize + field].push((key(kind, field, value), place));
+    pub fn add(&mut self, kind: Kind, field: usize, value: u128, position: u32) {
+        self.0[kind as usize + field].push((key(kind, field, value), position));
     }
 
     /// Adds an event's pairs, and returns its transfer id.
-    pub fn add_event(&mut self, event: Packed<'_>, place: u32) -> u128 {
+    pub fn add_event(&mut self, event: Packed<'_>, position: u32) -> u128 {
         let event = event.unpack(|_| 0);
         let transfer = &event.transfer;
         if event.is_expiry() {
-            self.add(Kind::Ended, 0, transfer.id, place);
+            self.add(Kind::Ended, 0, transfer.id, position);
             return transfer.id;
         }
 
-        self.add(Kind::Id, 0, transfer.id, place);
+        self.add(Kind::Id, 0, transfer.id, position);
         if transfer.pending_id != 0 {
-            self.add(Kind::Ended, 0, transfer.pending_id, place);
+            self.add(Kind::Ended, 0, transfer.pending_id, position);
         }
-        self.add(Kind::Debit, 0, event.debit_account_number.into(), place);
-        self.add(Kind::Credit, 0, event.credit_account_number.into(), place);
+        self.add(Kind::Debit, 0, event.debit_account_number.into(), position);
+        self.add(
+            Kind::Credit,
+            0,
+            event.credit_account_number.into(),
+            position,
+        );
         for (field, value) in transfer.keys().into_iter().enumerate() {
             if value != 0 {
-                self.add(Kind::Field, field, value, place);
+                self.add(Kind::Field, field, value, position);
             }
         }
         transfer.id

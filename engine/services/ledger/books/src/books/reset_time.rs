@@ -3,7 +3,7 @@
 use super::{Books, BooksOptions};
 use holdfast_host::{Disk, FileId, OpenMode, UnixTime, write_all_at};
 use holdfast_ledger::{History, Memory, Redating};
-use holdfast_replica::{DiskMachine, HeldFile, HeldPart, SegmentMachine};
+use holdfast_replica::{DiskMachine, PinnedFile, PinnedPart, SegmentMachine};
 use holdfast_segments::SegmentsError;
 use std::{error::Error, io, path::Path};
 
@@ -33,8 +33,8 @@ impl Books {
         let mut rewrite = || -> Result<_, Box<dyn Error>> {
             original.install(disk, file)?;
             let counts = copy.redate_from(disk, &mut original, time.as_nanos())?;
-            let held = copy.hold(disk, time, file)?;
-            write_held(disk, &held, file)?;
+            let pinned = copy.hold(disk, time, file)?;
+            write_pinned(disk, &pinned, file)?;
             Ok(counts)
         };
         let counts = rewrite();
@@ -99,10 +99,10 @@ impl Books {
     }
 }
 
-/// Durably writes the parts of `held` to a new file.
-fn write_held(disk: &mut dyn Disk, held: &HeldFile, path: &Path) -> io::Result<()> {
+/// Durably writes the parts of `pinned` to a new file.
+fn write_pinned(disk: &mut dyn Disk, pinned: &PinnedFile, path: &Path) -> io::Result<()> {
     let file = disk.open(path, OpenMode::CreateNew)?;
-    let written = held
+    let written = pinned
         .parts()
         .iter()
         .try_for_each(|part| append(disk, file, part))
@@ -111,11 +111,11 @@ fn write_held(disk: &mut dyn Disk, held: &HeldFile, path: &Path) -> io::Result<(
     written
 }
 
-fn append(disk: &mut dyn Disk, file: FileId, part: &HeldPart) -> io::Result<()> {
+fn append(disk: &mut dyn Disk, file: FileId, part: &PinnedPart) -> io::Result<()> {
     let end = disk.len(file)?;
     let source = match part {
-        HeldPart::Bytes(bytes) => return write_all_at(disk, file, end, bytes),
-        HeldPart::File(path) => disk.freeze(path)?,
+        PinnedPart::Bytes(bytes) => return write_all_at(disk, file, end, bytes),
+        PinnedPart::File(path) => disk.freeze(path)?,
     };
     for offset in (0..source.bytes()).step_by(COPY_BYTES as usize) {
         let mut chunk = vec![0; COPY_BYTES.min(source.bytes() - offset) as usize];

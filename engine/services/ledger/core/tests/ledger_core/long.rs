@@ -45,9 +45,9 @@ fn ledger() -> (Ledger<Memory>, Vec<Transfer>) {
 fn check(
     all: &[Transfer],
     matches: impl Fn(&Transfer) -> bool,
-    ask: impl Fn(u64, u64, u32) -> Vec<Transfer>,
+    query: impl Fn(u64, u64, u32) -> Vec<Transfer>,
 ) {
-    let mut wanted: Vec<_> = all
+    let mut expected: Vec<_> = all
         .iter()
         .copied()
         .filter(|transfer| matches(transfer))
@@ -55,7 +55,7 @@ fn check(
     for reversed in [0, 1] {
         let (mut found, mut min, mut max) = (Vec::new(), 0, 0);
         loop {
-            let page = ask(min, max, reversed);
+            let page = query(min, max, reversed);
             let Some(last) = page.last() else {
                 break;
             };
@@ -66,12 +66,12 @@ fn check(
             found.extend(page);
         }
         assert!(
-            found == wanted,
+            found == expected,
             "{} transfers instead of {}",
             found.len(),
-            wanted.len()
+            expected.len()
         );
-        wanted.reverse();
+        expected.reverse();
     }
 }
 

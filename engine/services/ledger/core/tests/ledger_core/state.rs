@@ -56,10 +56,10 @@ fn sample() -> Ledger<Memory> {
     });
     let time = ledger.request_time(0, transfers.len());
     let results = ledger.create_transfers(time, &transfers);
-    let refused = results
+    let rejected = results
         .iter()
         .filter(|result| result.status != TransferStatus::Created);
-    assert_eq!(refused.count(), 1);
+    assert_eq!(rejected.count(), 1);
     assert_eq!(ledger.expire(2_000_000_000), 1);
     ledger
 }
@@ -147,11 +147,11 @@ fn accounts_of_a_failed_chain_can_be_created_later() {
 #[test]
 fn a_count_without_values_reserves_no_memory() {
     let bytes = write(&Ledger::new(Memory::default()));
-    for place in 0..bytes.len() - 8 {
+    for offset in 0..bytes.len() - 8 {
         let mut bytes = bytes.clone();
         // 2^56 values of 16 bytes would be more than any machine has.
-        bytes[place + 7] = 1;
-        assert!(read(&bytes).is_err(), "byte {place} counts");
+        bytes[offset + 7] = 1;
+        assert!(read(&bytes).is_err(), "byte {offset} counts");
     }
 }
 
@@ -168,7 +168,7 @@ proptest! {
     #![proptest_config(config())]
 
     #[test]
-    fn any_bytes_are_refused(bytes in vec(any::<u8>(), 0..300), start in 0..60_usize) {
+    fn any_bytes_are_rejected(bytes in vec(any::<u8>(), 0..300), start in 0..60_usize) {
         prop_assert!(read(&bytes).is_err());
         let mut continued = write(&sample())[..start].to_vec();
         continued.extend(bytes);
@@ -176,13 +176,13 @@ proptest! {
     }
 
     #[test]
-    fn damaged_bytes_are_refused(changes in vec((any::<Index>(), 1..=u8::MAX), 1..4), end in any::<Index>()) {
-        let whole = write(&sample());
-        prop_assert!(read(&whole[..end.index(whole.len())]).is_err());
-        let mut bytes = whole.clone();
-        for (place, change) in changes {
-            bytes[place.index(whole.len())] ^= change;
+    fn corrupt_bytes_are_rejected(changes in vec((any::<Index>(), 1..=u8::MAX), 1..4), end in any::<Index>()) {
+        let original = write(&sample());
+        prop_assert!(read(&original[..end.index(original.len())]).is_err());
+        let mut bytes = original.clone();
+        for (index, change) in changes {
+            bytes[index.index(original.len())] ^= change;
         }
-        prop_assert!(bytes == whole || read(&bytes).is_err());
+        prop_assert!(bytes == original || read(&bytes).is_err());
     }
 }

@@ -10,9 +10,9 @@ use std::collections::BTreeMap;
 /// every page or near the start.
 pub const MAX_TARGETS: usize = 1_000;
 /// The maximum number of locations shown per target.
-pub const MAX_PLACES: usize = 25;
+pub const MAX_LOCATIONS: usize = 25;
 /// The number of locations shown per target until the list is expanded.
-const OPEN_PLACES: usize = 3;
+const OPEN_LOCATIONS: usize = 3;
 /// The maximum number of redirects shown per target.
 const MAX_REDIRECTS: usize = 10;
 /// The maximum number of characters shown of a URL.
@@ -42,14 +42,14 @@ pub struct Group {
     /// The number of links.
     pub links: u64,
     /// The locations of the first links.
-    pub places: Vec<Place>,
+    pub locations: Vec<Location>,
     /// Whether any of the links is newly broken since the previous run.
     pub is_new: bool,
     first: u64,
 }
 
 /// The location of a link.
-pub struct Place {
+pub struct Location {
     pub page: Option<String>,
     pub line: u32,
     pub column: u32,
@@ -73,10 +73,10 @@ impl Groups {
         });
         group.links += 1;
         group.is_new |= change == Some(Change::NewlyBroken);
-        if group.places.len() < MAX_PLACES && *bytes < MAX_BYTES {
-            let place = Place::new(result);
-            *bytes += place.bytes();
-            group.places.push(place);
+        if group.locations.len() < MAX_LOCATIONS && *bytes < MAX_BYTES {
+            let location = Location::new(result);
+            *bytes += location.bytes();
+            group.locations.push(location);
         }
     }
 
@@ -105,7 +105,7 @@ impl Group {
                 })
                 .collect(),
             links: 0,
-            places: Vec::new(),
+            locations: Vec::new(),
             is_new: false,
             first: result.id,
         }
@@ -123,22 +123,22 @@ impl Group {
         self.redirects.len() > usize::from(self.verdict == Verdict::Moved)
     }
 
-    pub fn open_places(&self) -> &[Place] {
-        &self.places[..self.places.len().min(OPEN_PLACES)]
+    pub fn open_locations(&self) -> &[Location] {
+        &self.locations[..self.locations.len().min(OPEN_LOCATIONS)]
     }
 
-    pub fn folded_places(&self) -> &[Place] {
-        &self.places[self.open_places().len()..]
+    pub fn folded_locations(&self) -> &[Location] {
+        &self.locations[self.open_locations().len()..]
     }
 
     /// Returns the number of locations that were not kept.
-    pub fn omitted_places(&self) -> u64 {
-        self.links - self.places.len() as u64
+    pub fn omitted_locations(&self) -> u64 {
+        self.links - self.locations.len() as u64
     }
 
     /// Returns the number of locations that are collapsed or omitted.
-    pub fn hidden_places(&self) -> u64 {
-        self.links - self.open_places().len() as u64
+    pub fn hidden_locations(&self) -> u64 {
+        self.links - self.open_locations().len() as u64
     }
 
     fn bytes(&self) -> usize {
@@ -152,9 +152,9 @@ impl Group {
     }
 }
 
-impl Place {
-    fn new(result: &LinkResult) -> Place {
-        Place {
+impl Location {
+    fn new(result: &LinkResult) -> Location {
+        Location {
             page: result.source.as_ref().map(|page| clipped(page, MAX_URL)),
             line: result.line,
             column: result.column,
@@ -165,7 +165,7 @@ impl Place {
 
     fn bytes(&self) -> usize {
         let page = self.page.as_ref().map_or(0, String::len);
-        page + self.element.len() + self.text.len() + size_of::<Place>()
+        page + self.element.len() + self.text.len() + size_of::<Location>()
     }
 }
 

@@ -7,9 +7,10 @@
 mod groups;
 
 use super::{
-    Change, Comparison, ReportOptions, Severity, Totals, Writer, meaning, title,
+    Change, Comparison, ReportOptions, Severity, Totals, Writer, meaning,
+    time::{Minute, Span},
+    title,
     unchecked::severity_of,
-    when::{Minute, Span},
 };
 use crate::{CheckJob, LinkResult, Status, Verdict};
 use askama::Template;

@@ -11,7 +11,7 @@ use quick_xml::{Reader, events::Event};
 
 /// Texts that want to be something else, and any others.
 fn text() -> impl Strategy<Value = String> {
-    let pieces = prop::sample::select(vec![
+    let fragments = prop::sample::select(vec![
         "<",
         ">",
         "&",
@@ -54,7 +54,7 @@ fn text() -> impl Strategy<Value = String> {
         "`",
         "%00",
     ]);
-    let hostile = prop::collection::vec(pieces, 0..8).prop_map(|pieces| pieces.concat());
+    let hostile = prop::collection::vec(fragments, 0..8).prop_map(|fragments| fragments.concat());
     prop_oneof![hostile, any::<String>()]
 }
 
@@ -242,7 +242,7 @@ fn read_html(page: &str) -> (Vec<String>, Vec<String>, Vec<(String, String)>) {
 
 /// The same link with texts that want nothing, of the same presence.
 fn harmless(link: &LinkResult) -> LinkResult {
-    let calm = |text: &str| {
+    let sanitize = |text: &str| {
         let is_web = text.split_once("://").is_some_and(|(scheme, _)| {
             scheme.eq_ignore_ascii_case("http") || scheme.eq_ignore_ascii_case("https")
         });
@@ -253,11 +253,11 @@ fn harmless(link: &LinkResult) -> LinkResult {
         }
     };
     let mut plain = link.clone();
-    plain.source = link.source.as_deref().map(calm);
-    plain.final_url = link.final_url.as_deref().map(calm);
+    plain.source = link.source.as_deref().map(sanitize);
+    plain.final_url = link.final_url.as_deref().map(sanitize);
     for redirect in &mut plain.redirects {
-        redirect.url = calm(&redirect.url);
-        redirect.to = calm(&redirect.to);
+        redirect.url = sanitize(&redirect.url);
+        redirect.to = sanitize(&redirect.to);
     }
     for text in [
         &mut plain.element,
@@ -267,7 +267,7 @@ fn harmless(link: &LinkResult) -> LinkResult {
         &mut plain.reason,
         &mut plain.detail,
     ] {
-        *text = calm(text);
+        *text = sanitize(text);
     }
     if link.verdict == Some(Verdict::Unverifiable) {
         plain.reason.clone_from(&link.reason);

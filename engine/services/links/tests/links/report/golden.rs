@@ -55,20 +55,20 @@ fn json() {
 fn a_comparison_is_a_member_between_job_and_results() {
     let member = |options: &ReportOptions| {
         let json = write(Format::Json, options);
-        let whole: serde_json::Value = serde_json::from_str(&json).expect("JSON");
-        let read = serde_json::from_value(whole["comparison"].clone());
+        let document: serde_json::Value = serde_json::from_str(&json).expect("JSON");
+        let read = serde_json::from_value(document["comparison"].clone());
         assert_eq!(
             read.ok(),
             options.comparison,
             "it is read as it was written"
         );
-        whole.get("comparison").cloned()
+        document.get("comparison").cloned()
     };
     let counts =
         serde_json::json!({"newly_broken": 1, "still_broken": 7, "fixed": 3, "unclear": 1});
     assert_eq!(member(&compared()), Some(counts));
-    let why = serde_json::json!({"not_compared": "too_many_broken"});
-    assert_eq!(member(&not_compared()), Some(why));
+    let reason = serde_json::json!({"not_compared": "too_many_broken"});
+    assert_eq!(member(&not_compared()), Some(reason));
     assert_eq!(member(&ReportOptions::default()), None);
 }
 
@@ -89,12 +89,12 @@ fn runs_that_were_not_compared_are_said_not_to_be() {
 fn json_lines() {
     let json = write(Format::Json, &ReportOptions::default());
     let lines = write(Format::JsonLines, &ReportOptions::default());
-    let whole: serde_json::Value = serde_json::from_str(&json).expect("JSON");
-    let each = lines
+    let document: serde_json::Value = serde_json::from_str(&json).expect("JSON");
+    let records = lines
         .lines()
         .map(|line| serde_json::from_str(line).expect("JSON"));
-    let each: Vec<serde_json::Value> = each.collect();
-    assert_eq!(whole["results"], serde_json::Value::Array(each));
+    let records: Vec<serde_json::Value> = records.collect();
+    assert_eq!(document["results"], serde_json::Value::Array(records));
     assert_eq!(lines.lines().count(), sample::results().len());
 }
 

@@ -23,7 +23,7 @@ fn fingerprints(sarif: &Value) -> Vec<String> {
 }
 
 #[test]
-fn every_result_has_a_rule_a_level_and_a_place() {
+fn every_result_has_a_rule_a_level_and_a_location() {
     let results = sample::results();
     let sarif = write(&results);
     assert_eq!(sarif["version"], "2.1.0");
@@ -56,19 +56,19 @@ fn every_result_has_a_rule_a_level_and_a_place() {
             rules[index]["defaultConfiguration"]["level"]
         );
         assert_eq!(result["level"] == "error", verdict.is_broken());
-        let place = &result["locations"][0]["physicalLocation"];
+        let location = &result["locations"][0]["physicalLocation"];
         assert_eq!(
-            place["artifactLocation"]["uri"],
+            location["artifactLocation"]["uri"],
             *link.source.as_ref().expect("a page")
         );
-        assert_eq!(place["region"]["startLine"], link.line);
-        assert_eq!(place["region"]["startColumn"], link.column);
+        assert_eq!(location["region"]["startLine"], link.line);
+        assert_eq!(location["region"]["startColumn"], link.column);
     }
     assert_eq!(at, found.len());
 }
 
 #[test]
-fn places_in_headers_and_start_pages_have_no_region() {
+fn locations_in_headers_and_start_pages_have_no_region() {
     let mut header = sample::link(1, Some("/"), "https://e.org/");
     (header.line, header.column) = (0, 0);
     let mut start = sample::link(2, None, "https://docs.example.org/");
@@ -78,17 +78,17 @@ fn places_in_headers_and_start_pages_have_no_region() {
     let sarif = write(&[header, start]);
     let results = &sarif["runs"][0]["results"];
     for n in 0..2 {
-        let place = &results[n]["locations"][0]["physicalLocation"];
+        let location = &results[n]["locations"][0]["physicalLocation"];
         assert_eq!(
-            place["artifactLocation"]["uri"],
+            location["artifactLocation"]["uri"],
             "https://docs.example.org/"
         );
-        assert!(place.get("region").is_none());
+        assert!(location.get("region").is_none());
     }
 }
 
 #[test]
-fn fingerprints_survive_edits_and_tell_links_apart() {
+fn fingerprints_survive_edits_and_distinguish_links() {
     let results = sample::results();
     let before = fingerprints(&write(&results));
     assert_eq!(before.iter().collect::<BTreeSet<_>>().len(), before.len());

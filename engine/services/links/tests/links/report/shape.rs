@@ -31,16 +31,16 @@ fn streaming_formats_keep_nothing_back() {
     ] {
         let mut out = String::new();
         let mut report = Report::begin(format, &job, &ReportOptions::default(), &mut out);
-        let mut pieces = std::mem::take(&mut out);
+        let mut streamed = std::mem::take(&mut out);
         for result in &results {
             report.push(result, None, &mut out);
             let is_shown = result.verdict.is_some_and(Verdict::is_broken);
             assert!(!is_shown || !out.is_empty(), "{format}");
-            pieces.push_str(&std::mem::take(&mut out));
+            streamed.push_str(&std::mem::take(&mut out));
         }
         report.finish(&mut out);
-        pieces.push_str(&out);
-        assert_eq!(pieces, write(format, &results), "{format}");
+        streamed.push_str(&out);
+        assert_eq!(streamed, write(format, &results), "{format}");
     }
 }
 
@@ -52,18 +52,18 @@ fn junit_holds_back_one_suite_at_most() {
     let job = sample::job(&results);
     let mut out = String::new();
     let mut report = Report::begin(Format::Junit, &job, &ReportOptions::default(), &mut out);
-    let mut most = 0;
-    let mut held = 0;
+    let mut max_buffered = 0;
+    let mut buffered = 0;
     for result in &results {
         out.clear();
         report.push(result, None, &mut out);
-        held += 1;
+        buffered += 1;
         if !out.is_empty() {
-            held = 1;
+            buffered = 1;
         }
-        most = most.max(held);
+        max_buffered = max_buffered.max(buffered);
     }
-    assert_eq!(most, 1_000);
+    assert_eq!(max_buffered, 1_000);
     let xml = write(Format::Junit, &results);
     for suite in [
         "long\" tests=\"1000\"",
@@ -93,7 +93,7 @@ fn twins_have_names_of_their_own() {
 }
 
 #[test]
-fn html_shows_a_bounded_number_of_targets_and_places() {
+fn html_shows_a_bounded_number_of_targets_and_locations() {
     let mut results = Vec::new();
     // One target that stands everywhere, and more targets than there is room for.
     for n in 0..1_500_u64 {

@@ -1,7 +1,7 @@
 //! What changed between two runs: the counts are those that both runs' results tell, and what is newly broken is the
 //! same for the counts and for the list.
 
-use crate::tables::world::{Answer, Web, World, run};
+use crate::tables::world::{Resource, Web, World, run};
 use holdfast_links::{
     Command, JobId, JobOptions, LinkResult, NewJob, Status, Verdict,
     query::{self, Filter},
@@ -36,13 +36,13 @@ fn check(world: &mut World<'_>, web: &Web) -> JobId {
     id
 }
 
-fn page(links: &[&str]) -> Answer {
-    Answer::Page(links.iter().map(|link| (*link).to_owned()).collect())
+fn page(links: &[&str]) -> Resource {
+    Resource::Page(links.iter().map(|link| (*link).to_owned()).collect())
 }
 
-fn web(answers: &[(&str, Answer)]) -> Web {
-    let answers = answers.iter();
-    answers
+fn web(resources: &[(&str, Resource)]) -> Web {
+    let resources = resources.iter();
+    resources
         .map(|(url, a)| ((*url).to_owned(), a.clone()))
         .collect()
 }
@@ -88,7 +88,7 @@ fn each_change() {
                 START,
                 page(&[still, still, fixed, blocked, gone, new, "//", "/x"]),
             ),
-            (new, Answer::Status(200)),
+            (new, Resource::Status(200)),
         ]);
         let first = check(&mut world, &before);
         assert_eq!(compared(&mut world, first), None, "there is none before it");
@@ -99,8 +99,8 @@ fn each_change() {
         );
         let after = web(&[
             (START, page(&[new, "//", "/y", still, blocked, fixed])),
-            (fixed, Answer::Status(200)),
-            (blocked, Answer::Status(403)),
+            (fixed, Resource::Status(200)),
+            (blocked, Resource::Status(403)),
         ]);
         let second = check(&mut world, &after);
         // What is no URL is the same by its text: one stands there still, one is new, one is gone.
@@ -152,13 +152,13 @@ fn of_a_page_that_cannot_be_read_nobody_knows() {
         let name = |i: usize| format!("http://site.test/{i}");
         let lost = || page(&["http://away.test/x"]);
         let names: Vec<String> = (0..6).map(name).collect();
-        let mut before = web(&[(START, Answer::Page(names.clone()))]);
+        let mut before = web(&[(START, Resource::Page(names.clone()))]);
         before.extend(names.iter().map(|name| (name.clone(), lost())));
         check(&mut world, &before);
         // The last is not even linked any more.
-        let mut after = web(&[(START, Answer::Page(names[..5].to_vec()))]);
+        let mut after = web(&[(START, Resource::Page(names[..5].to_vec()))]);
         for (name, status) in names.iter().zip([404, 410, 500, 429]) {
-            after.insert(name.clone(), Answer::Status(status));
+            after.insert(name.clone(), Resource::Status(status));
         }
         after.insert(names[4].clone(), lost());
         let id = check(&mut world, &after);
@@ -184,7 +184,7 @@ fn of_what_a_run_that_was_stopped_did_not_come_to_nobody_knows() {
         world.perform_all(&site, |_| 0);
         assert_eq!(counts(&mut world, id), [0, 2, 0, 0]);
         // A run that could not begin knows nothing either, but that its start page is broken.
-        let id = check(&mut world, &web(&[(START, Answer::Status(500))]));
+        let id = check(&mut world, &web(&[(START, Resource::Status(500))]));
         assert_eq!(world.job(id).status, Status::Failed);
         assert_eq!(counts(&mut world, id), [1, 0, 0, 2]);
     });
@@ -205,12 +205,12 @@ fn broken(results: &[LinkResult]) -> BTreeSet<Key> {
 }
 
 /// What the results of both runs say, `web` being that of the later one.
-fn truth(before: &[LinkResult], after: &[LinkResult], web: &Web) -> [u64; 4] {
+fn expected_counts(before: &[LinkResult], after: &[LinkResult], web: &Web) -> [u64; 4] {
     let (was, is) = (broken(before), broken(after));
     let mut works: BTreeMap<Key, bool> = BTreeMap::new();
     for result in after {
-        let fine = matches!(result.verdict, Some(Verdict::Alive | Verdict::Moved));
-        *works.entry(key(result)).or_insert(true) &= fine;
+        let is_ok = matches!(result.verdict, Some(Verdict::Alive | Verdict::Moved));
+        *works.entry(key(result)).or_insert(true) &= is_ok;
     }
     let is_linked = |url: &str| after.iter().any(|result| result.target == url);
     let mut counts = [is.difference(&was).count() as u64, 0, 0, 0];
@@ -221,7 +221,7 @@ fn truth(before: &[LinkResult], after: &[LinkResult], web: &Web) -> [u64; 4] {
             (false, Some(true)) => 2,
             (false, Some(false)) => 3,
             (false, None) => match web.get(page) {
-                Some(Answer::Status(status)) if *status != 404 && is_linked(page) => 3,
+                Some(Resource::Status(status)) if *status != 404 && is_linked(page) => 3,
                 _ => 2,
             },
         };
@@ -237,9 +237,9 @@ fn below(rng: &mut ChaCha8Rng, bound: u64) -> u64 {
 /// The web some time later: half of it is as it was.
 fn later(rng: &mut ChaCha8Rng, web: &Web) -> Web {
     let mut later = random_web(rng);
-    for (url, answer) in web {
+    for (url, resource) in web {
         if below(rng, 2) == 0 {
-            later.insert(url.clone(), answer.clone());
+            later.insert(url.clone(), resource.clone());
         }
     }
     later
@@ -250,26 +250,26 @@ fn random_web(rng: &mut ChaCha8Rng) -> Web {
     let mut web = Web::new();
     let links = |rng: &mut ChaCha8Rng| {
         let count = below(rng, 8);
-        let one = |rng: &mut ChaCha8Rng| match below(rng, 8) {
+        let random_link = |rng: &mut ChaCha8Rng| match below(rng, 8) {
             0 => format!("nothing {}", below(rng, 2)),
             1..=3 => format!("http://site.test/{}", below(rng, 6)),
             4 => format!("http://away.test/{}#there", below(rng, 4)),
             _ => format!("http://away.test/{}", below(rng, 4)),
         };
-        Answer::Page((0..count).map(|_| one(rng)).collect())
+        Resource::Page((0..count).map(|_| random_link(rng)).collect())
     };
     for i in 0..6 {
-        let answer = match below(rng, 8) {
-            0 => Answer::Status(404),
-            1 => Answer::Status(500),
-            2 => Answer::Status(403),
+        let resource = match below(rng, 8) {
+            0 => Resource::Status(404),
+            1 => Resource::Status(500),
+            2 => Resource::Status(403),
             _ => links(rng),
         };
-        web.insert(format!("http://site.test/{i}"), answer);
+        web.insert(format!("http://site.test/{i}"), resource);
     }
     for i in 0..4 {
         let status = [200, 404, 429, 500][below(rng, 4) as usize];
-        web.insert(format!("http://away.test/{i}"), Answer::Status(status));
+        web.insert(format!("http://away.test/{i}"), Resource::Status(status));
     }
     web.insert(START.into(), links(rng));
     web
@@ -288,7 +288,7 @@ fn counts_are_what_both_runs_results_say() {
             web = later(&mut rng, &web);
             let id = check(&mut world, &web);
             let after = world.results(id);
-            let expected = truth(&before, &after, &web);
+            let expected = expected_counts(&before, &after, &web);
             assert_eq!(counts(&mut world, id), expected, "{web:#?}");
             let newly = world.filtered(id, Filter::NewlyBroken);
             let (was, is) = (broken(&before), broken(&after));
@@ -306,18 +306,20 @@ fn counts_are_what_both_runs_results_say() {
 fn too_many_broken_links_are_not_compared() {
     run(|disk| {
         let mut world = World::new(disk, "tables.db");
-        let each = 10_000;
-        let lost: Vec<String> = (0..each).map(|i| format!("nothing {i}")).collect();
-        let count = query::MAX_COMPARED / each;
+        let links_per_page = 10_000;
+        let lost: Vec<String> = (0..links_per_page)
+            .map(|i| format!("nothing {i}"))
+            .collect();
+        let count = query::MAX_COMPARED / links_per_page;
         let mut pages: Vec<String> = (0..count)
             .map(|i| format!("http://site.test/{i}"))
             .collect();
         let mut large = Web::new();
         for page in &pages {
-            large.insert(page.clone(), Answer::Page(lost.clone()));
+            large.insert(page.clone(), Resource::Page(lost.clone()));
         }
         pages.push("one more".into());
-        large.insert(START.into(), Answer::Page(pages));
+        large.insert(START.into(), Resource::Page(pages));
         check(&mut world, &large);
         let id = check(&mut world, &web(&[(START, page(&["nothing"]))]));
         let not_compared = NotCompared::TooManyBroken;
@@ -327,7 +329,7 @@ fn too_many_broken_links_are_not_compared() {
         assert_eq!(counts(&mut world, id), [0, 1, 0, 0]);
         // As many as are compared.
         let all = large.get_mut(START).expect("it is there");
-        let Answer::Page(links) = all else {
+        let Resource::Page(links) = all else {
             panic!("a page")
         };
         links.pop();

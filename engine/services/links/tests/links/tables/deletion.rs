@@ -1,11 +1,11 @@
 //! A deleted job is out of sight at once, and its rows go in pieces.
 
-use crate::tables::world::{Answer, Web, World, run};
+use crate::tables::world::{Resource, Web, World, run};
 use holdfast_links::{Command, JobOptions, LinksError, NewJob, Outcome, Status, query};
 
 const START: &str = "http://site.test/";
 /// What one command removes at most.
-const PIECE: i64 = 1_000;
+const BATCH_ROWS: i64 = 1_000;
 
 fn new() -> Command {
     Command::Create(NewJob {
@@ -21,7 +21,7 @@ fn new() -> Command {
 /// A page with so many links.
 fn page(links: usize) -> Web {
     let links = (0..links).map(|i| format!("http://away-{}.test/{i}", i % 50));
-    Web::from([(START.into(), Answer::Page(links.collect()))])
+    Web::from([(START.into(), Resource::Page(links.collect()))])
 }
 
 const LINKS: &str = "SELECT count(*) FROM links_links";
@@ -30,7 +30,7 @@ const ALL: &str = "SELECT (SELECT count(*) FROM links_links) + (SELECT count(*) 
     + (SELECT count(*) FROM links_verdicts) + (SELECT count(*) FROM links_deleted)";
 
 #[test]
-fn a_large_job_goes_in_pieces_and_nobody_sees_the_rest() {
+fn a_large_job_is_deleted_in_batches_and_nobody_sees_the_rest() {
     run(|disk| {
         let mut world = World::new(disk, "tables.db");
         let web = page(3_500);
@@ -42,7 +42,11 @@ fn a_large_job_goes_in_pieces_and_nobody_sees_the_rest() {
         assert_eq!(world.count(LINKS), 3_501);
         let deleted = world.command(&Command::Delete { id, version: None });
         assert_eq!(deleted, Ok(Outcome::Deleted));
-        assert_eq!(world.count(LINKS), 3_501 - PIECE, "one piece went with it");
+        assert_eq!(
+            world.count(LINKS),
+            3_501 - BATCH_ROWS,
+            "one piece went with it"
+        );
         let gone = world.read(|reader| query::results(reader, id, query::Filter::All, 0, 10));
         assert_eq!(gone, None);
         assert!(
@@ -66,14 +70,14 @@ fn a_large_job_goes_in_pieces_and_nobody_sees_the_rest() {
             let swept = world.command(&Command::Sweep);
             sweeps += 1;
             let removed = before - world.count(ALL);
-            assert!(removed <= PIECE, "{removed} rows went in one command");
+            assert!(removed <= BATCH_ROWS, "{removed} rows went in one command");
             match swept {
                 Ok(Outcome::Swept(true)) => break,
                 Ok(Outcome::Swept(false)) => assert!(removed > 0 && sweeps < 100),
                 other => panic!("{other:?}"),
             }
         }
-        assert!(sweeps > all / PIECE, "{sweeps} for {all} rows");
+        assert!(sweeps > all / BATCH_ROWS, "{sweeps} for {all} rows");
         assert_eq!(world.job(other).status, Status::Completed);
         assert_eq!(world.results(other).len(), 4);
         world.check_counts(other);

@@ -1,7 +1,7 @@
 //! In whichever order targets are answered, each link's verdict is what following its redirects gives, and each URL is
 //! asked for once.
 
-use crate::tables::world::{Answer, Web, World, run};
+use crate::tables::world::{Resource, Web, World, run};
 use holdfast_links::{Command, JobOptions, MAX_REDIRECTS, NewJob, Status, Verdict};
 use rand_chacha::{
     ChaCha8Rng,
@@ -23,21 +23,21 @@ fn new() -> NewJob {
 }
 
 /// What following a URL's redirects one by one comes to: the verdict, and how many redirects there are.
-fn truth(web: &Web, url: &str) -> (Verdict, usize) {
+fn expected_verdict(web: &Web, url: &str) -> (Verdict, usize) {
     let (mut url, mut first, mut hops) = (url, None, 0);
     let mut seen = BTreeSet::new();
     loop {
         match web.get(url) {
             _ if !seen.insert(url) || hops > MAX_REDIRECTS => return (Verdict::RedirectLoop, hops),
-            Some(Answer::Redirect(status, to)) => {
+            Some(Resource::Redirect(status, to)) => {
                 first.get_or_insert(*status);
                 hops += 1;
                 url = to;
             }
-            Some(Answer::Page(_) | Answer::Status(200)) if first == Some(301) => {
+            Some(Resource::Page(_) | Resource::Status(200)) if first == Some(301) => {
                 return (Verdict::Moved, hops);
             }
-            Some(Answer::Page(_) | Answer::Status(200)) => return (Verdict::Alive, hops),
+            Some(Resource::Page(_) | Resource::Status(200)) => return (Verdict::Alive, hops),
             _ => return (Verdict::Dead, hops),
         }
     }
@@ -56,25 +56,25 @@ fn random_web(rng: &mut ChaCha8Rng) -> Web {
     };
     let mut web = Web::new();
     for i in 0..count {
-        let answer = match below(rng, 10) {
-            0 => Answer::Status(200),
-            1 => Answer::Status(404),
-            2 => Answer::Page(vec![name(below(rng, count))]),
+        let resource = match below(rng, 10) {
+            0 => Resource::Status(200),
+            1 => Resource::Status(404),
+            2 => Resource::Page(vec![name(below(rng, count))]),
             kind => {
                 let status = if kind % 2 == 0 { 301 } else { 302 };
-                Answer::Redirect(status, name(below(rng, count)))
+                Resource::Redirect(status, name(below(rng, count)))
             }
         };
-        web.insert(name(i), answer);
+        web.insert(name(i), resource);
     }
     let links = (0..1 + below(rng, count)).map(|_| name(below(rng, count)));
-    web.insert(START.into(), Answer::Page(links.collect()));
+    web.insert(START.into(), Resource::Page(links.collect()));
     web
 }
 
 /// Runs a job over `web`; in some of them it is stopped meanwhile, and gone on with.
 fn check(world: &mut World<'_>, web: &Web, rng: &mut ChaCha8Rng) {
-    world.asked.clear();
+    world.requests.clear();
     let id = world.job_of(&Command::Create(new())).id;
     let mut stops = below(rng, 3);
     loop {
@@ -101,7 +101,7 @@ fn check(world: &mut World<'_>, web: &Web, rng: &mut ChaCha8Rng) {
     let mut is_long = false;
     let mut broken = 0;
     for result in world.results(id) {
-        let (verdict, hops) = truth(web, &result.target);
+        let (verdict, hops) = expected_verdict(web, &result.target);
         assert_eq!(result.verdict, Some(verdict), "{result:#?} of {web:#?}");
         is_long |= hops > MAX_REDIRECTS;
         broken += u64::from(verdict.is_broken());
@@ -114,13 +114,13 @@ fn check(world: &mut World<'_>, web: &Web, rng: &mut ChaCha8Rng) {
     }
     assert_eq!(job.broken_count, broken);
     if !is_long {
-        let twice = world.asked.iter().find(|(_, times)| **times > 1);
+        let twice = world.requests.iter().find(|(_, times)| **times > 1);
         assert_eq!(twice, None, "of {web:#?}");
     }
 }
 
 #[test]
-fn verdicts_are_those_of_chains_and_each_url_is_asked_for_once() {
+fn verdicts_are_those_of_chains_and_each_url_is_requested_once() {
     run(|disk| {
         let mut world = World::new(disk, "tables.db");
         for seed in 0..150 {
@@ -137,20 +137,20 @@ fn line(length: usize, linked: &[usize]) -> Web {
     let name = |i: usize| format!("http://away.test/{i}");
     let mut web = Web::new();
     for i in 0..length {
-        web.insert(name(i), Answer::Redirect(302, name(i + 1)));
+        web.insert(name(i), Resource::Redirect(302, name(i + 1)));
     }
-    web.insert(name(length), Answer::Status(200));
+    web.insert(name(length), Resource::Status(200));
     let page = |n: usize| format!("http://site.test/page-{n}");
-    for (n, place) in linked.iter().enumerate() {
-        web.insert(page(n), Answer::Page(vec![name(*place)]));
+    for (n, index) in linked.iter().enumerate() {
+        web.insert(page(n), Resource::Page(vec![name(*index)]));
     }
     let pages = (0..linked.len()).map(page).collect();
-    web.insert(START.into(), Answer::Page(pages));
+    web.insert(START.into(), Resource::Page(pages));
     web
 }
 
 #[test]
-fn who_stands_in_the_middle_of_a_chain_that_is_too_long_for_others_is_judged_alone() {
+fn a_target_in_the_middle_of_a_chain_that_is_too_long_for_others_gets_its_own_verdict() {
     run(|disk| {
         let mut world = World::new(disk, "tables.db");
         for seed in 0..100 {
@@ -165,7 +165,7 @@ fn who_stands_in_the_middle_of_a_chain_that_is_too_long_for_others_is_judged_alo
 }
 
 #[test]
-fn a_link_that_is_found_later_is_judged_anew_in_a_chain_that_was_left() {
+fn a_link_that_is_found_later_is_checked_anew_in_a_chain_that_was_left() {
     run(|disk| {
         let mut world = World::new(disk, "tables.db");
         let web = line(14, &[6, 0]);
@@ -173,9 +173,9 @@ fn a_link_that_is_found_later_is_judged_anew_in_a_chain_that_was_left() {
         // What was found last comes first: the whole chain of the second page before the first page.
         world.perform_all(&web, |rows| rows - 1);
         assert_eq!(world.job(id).status, Status::Completed);
-        let verdict_of = |place: &str, world: &mut World<'_>| {
+        let verdict_of = |path: &str, world: &mut World<'_>| {
             let results = world.results(id);
-            let found = results.iter().find(|result| result.target.ends_with(place));
+            let found = results.iter().find(|result| result.target.ends_with(path));
             found.expect("it is linked").verdict
         };
         assert_eq!(verdict_of("/0", &mut world), Some(Verdict::RedirectLoop));
@@ -197,7 +197,7 @@ fn an_endless_chain_is_left_after_as_many_requests_as_one_that_is_followed() {
         assert_eq!(end.reason, "too_many_redirects");
         assert_eq!(end.redirects.len(), MAX_REDIRECTS + 1);
         // And the pages.
-        assert_eq!(world.asked.len(), MAX_REDIRECTS + 3);
+        assert_eq!(world.requests.len(), MAX_REDIRECTS + 3);
     });
 }
 
@@ -206,10 +206,10 @@ fn a_start_page_that_moved_to_another_host_is_read_there() {
     run(|disk| {
         let mut world = World::new(disk, "tables.db");
         let mut web = Web::new();
-        let to = |url: &str| Answer::Redirect(301, url.into());
+        let to = |url: &str| Resource::Redirect(301, url.into());
         web.insert(START.into(), to("http://half.test/"));
         web.insert("http://half.test/".into(), to("http://www.test/"));
-        let page = |urls: &[&str]| Answer::Page(urls.iter().map(|u| (*u).to_owned()).collect());
+        let page = |urls: &[&str]| Resource::Page(urls.iter().map(|u| (*u).to_owned()).collect());
         let links = page(&["http://www.test/a", "http://half.test/b"]);
         web.insert("http://www.test/".into(), links);
         web.insert("http://www.test/a".into(), page(&["http://www.test/c"]));

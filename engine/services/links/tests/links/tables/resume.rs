@@ -1,6 +1,6 @@
 //! Resuming a job, before and after the log records data version 29.
 
-use crate::tables::world::{Answer, Web, World, run};
+use crate::tables::world::{Resource, Web, World, run};
 use holdfast_links::{Command, JobId, NewJob, Status};
 use holdfast_web::LinkKind;
 
@@ -16,7 +16,7 @@ fn create(world: &mut World<'_>) -> JobId {
 
 fn site() -> Web {
     let links = vec![format!("{START}sitemap.xml.gz")];
-    Web::from([(START.into(), Answer::Page(links))])
+    Web::from([(START.into(), Resource::Page(links))])
 }
 
 #[test]

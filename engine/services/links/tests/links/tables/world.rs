@@ -60,7 +60,7 @@ enum Reply {
 
 /// What is at a URL.
 #[derive(Clone, Debug)]
-pub enum Answer {
+pub enum Resource {
     /// A page with links.
     Page(Vec<String>),
     /// A status alone.
@@ -70,7 +70,7 @@ pub enum Answer {
 }
 
 /// What is where; 404 elsewhere.
-pub type Web = BTreeMap<String, Answer>;
+pub type Web = BTreeMap<String, Resource>;
 
 /// Tables, and the log's end.
 pub struct World<'d> {
@@ -78,7 +78,7 @@ pub struct World<'d> {
     disk: &'d mut dyn Disk,
     index: u64,
     /// How often each URL was asked for.
-    pub asked: BTreeMap<String, u32>,
+    pub requests: BTreeMap<String, u32>,
 }
 
 /// A row of the outbox.
@@ -93,8 +93,8 @@ const NOW: UnixTime = UnixTime::from_nanos(1_800_000_000_000_000_000);
 /// Runs a test in a folder of its own.
 pub fn run(test: impl FnOnce(&mut dyn Disk) + Send + 'static) {
     let runtime = Builder::new_current_thread().build().expect("a runtime");
-    let folder = tempfile::tempdir().expect("a folder");
-    let host: Host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
+    let directory = tempfile::tempdir().expect("a folder");
+    let host: Host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
     runtime.block_on(host.blocking(test));
 }
 
@@ -114,7 +114,7 @@ impl<'d> World<'d> {
             tables,
             disk,
             index: 0,
-            asked: BTreeMap::new(),
+            requests: BTreeMap::new(),
         };
         let reply = world.apply(&Call::Acquire {
             service: "links",
@@ -197,13 +197,13 @@ impl<'d> World<'d> {
     pub fn check_counts(&mut self, id: JobId) {
         let job = self.job(id);
         let counted = self.read(|reader| query::verdicts(reader, id));
-        let mut there: BTreeMap<String, u64> = BTreeMap::new();
+        let mut actual: BTreeMap<String, u64> = BTreeMap::new();
         let results = self.results(id);
         for result in &results {
             let name = result.verdict.map_or("pending", Verdict::name);
-            *there.entry(name.to_owned()).or_default() += 1;
+            *actual.entry(name.to_owned()).or_default() += 1;
         }
-        assert_eq!(counted, there);
+        assert_eq!(counted, actual);
         assert_eq!(job.total_links, results.len() as u64);
     }
 
@@ -241,10 +241,10 @@ impl<'d> World<'d> {
         let mut url = task.url.clone();
         let mut redirects = Vec::new();
         loop {
-            *self.asked.entry(url.clone()).or_default() += 1;
-            let answer = web.get(&url).cloned().unwrap_or(Answer::Status(404));
-            let Answer::Redirect(status, to) = answer else {
-                return found(task, &url, redirects, &answer);
+            *self.requests.entry(url.clone()).or_default() += 1;
+            let resource = web.get(&url).cloned().unwrap_or(Resource::Status(404));
+            let Resource::Redirect(status, to) = resource else {
+                return found(task, &url, redirects, &resource);
             };
             let is_loop = to == task.url || redirects.iter().any(|r: &Redirect| r.url == to);
             redirects.push(Redirect {
@@ -283,14 +283,14 @@ impl<'d> World<'d> {
     }
 }
 
-fn found(task: &Task, url: &str, redirects: Vec<Redirect>, answer: &Answer) -> Checked {
-    match answer {
-        Answer::Status(200) => verdict_of(redirects, url),
-        Answer::Status(status) => Checked {
+fn found(task: &Task, url: &str, redirects: Vec<Redirect>, resource: &Resource) -> Checked {
+    match resource {
+        Resource::Status(200) => verdict_of(redirects, url),
+        Resource::Status(status) => Checked {
             status: Some(*status),
             ..checked(of_status(*status), &format!("status_{status}"), redirects)
         },
-        Answer::Page(links) => Checked {
+        Resource::Page(links) => Checked {
             is_page: task.scope.is_some(),
             links: match task.scope.is_some() {
                 true => links.iter().zip(0..).map(link).collect(),
@@ -298,7 +298,7 @@ fn found(task: &Task, url: &str, redirects: Vec<Redirect>, answer: &Answer) -> C
             },
             ..verdict_of(redirects, url)
         },
-        Answer::Redirect(..) => unreachable!("it is followed"),
+        Resource::Redirect(..) => unreachable!("it is followed"),
     }
 }
 

@@ -55,9 +55,9 @@ impl<'a> Cursor<'a> {
         is_next
     }
 
-    /// Returns an error stating that `what` was expected at this position.
+    /// Returns an error stating that `expected` was expected at this position.
     #[cold]
-    pub fn expected(mut self, what: &str) -> Malformed {
+    pub fn expected(mut self, expected: &str) -> Malformed {
         let next = self.peek();
         let (before, after) = self.text.split_at(self.at);
         let found = match next {
@@ -72,9 +72,9 @@ impl<'a> Cursor<'a> {
             Some(_) => format!("{:?}", after.chars().next().unwrap_or_default()),
         };
         let line = before.matches('\n').count() + 1;
-        let column = before.chars().rev().take_while(|one| *one != '\n').count() + 1;
+        let column = before.chars().rev().take_while(|c| *c != '\n').count() + 1;
         Malformed(format!(
-            "expected {what}, but found {found} (line {line}, column {column})"
+            "expected {expected}, but found {found} (line {line}, column {column})"
         ))
     }
 
@@ -102,16 +102,16 @@ impl<'a> Cursor<'a> {
         Some((&self.text[start..self.at], has_escapes))
     }
 
-    /// Reads a string. `what` describes the expected value in the error message.
+    /// Reads a string. `expected` describes the expected value in the error message.
     #[inline]
-    pub fn text(&mut self, what: &str) -> Result<Cow<'a, str>, Malformed> {
+    pub fn text(&mut self, expected: &str) -> Result<Cow<'a, str>, Malformed> {
         let (is_text, start) = (self.peek() == Some(b'"'), *self);
         match is_text.then(|| self.quoted()).flatten() {
             Some((quoted, false)) => Ok(Cow::Borrowed(&quoted[1..quoted.len() - 1])),
             Some((quoted, true)) => serde_json::from_str(quoted)
                 .map(Cow::Owned)
                 .map_err(|_| start.expected("a string with valid escapes")),
-            None => Err(start.expected(what)),
+            None => Err(start.expected(expected)),
         }
     }
 
@@ -145,11 +145,11 @@ impl<'a> Cursor<'a> {
     #[inline]
     pub fn array(
         &mut self,
-        what: &str,
+        expected: &str,
         mut item: impl FnMut(&mut Self, usize) -> Result<(), Malformed>,
     ) -> Result<usize, Malformed> {
         if !self.eat(b'[') {
-            return Err(self.expected(what));
+            return Err(self.expected(expected));
         }
         if self.eat(b']') {
             return Ok(0);
@@ -170,10 +170,10 @@ impl<'a> Cursor<'a> {
     /// Reads an object, calling `member` with the name of each member whose value is not `null`.
     pub fn object(
         &mut self,
-        what: &str,
+        expected: &str,
         mut member: impl FnMut(&mut Self, &str) -> Result<(), Malformed>,
     ) -> Result<(), Malformed> {
-        self.members(what, |cursor, name| {
+        self.members(expected, |cursor, name| {
             if cursor.peek() == Some(b'n') && cursor.rest().starts_with(b"null") {
                 cursor.at += 4;
                 return Ok(());
@@ -185,11 +185,11 @@ impl<'a> Cursor<'a> {
     /// Reads an object, calling `member` with the name of each member.
     pub fn members(
         &mut self,
-        what: &str,
+        expected: &str,
         mut member: impl FnMut(&mut Self, &str) -> Result<(), Malformed>,
     ) -> Result<(), Malformed> {
         if !self.eat(b'{') {
-            return Err(self.expected(what));
+            return Err(self.expected(expected));
         }
         if self.eat(b'}') {
             return Ok(());

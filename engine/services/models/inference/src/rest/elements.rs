@@ -94,10 +94,10 @@ impl Reader<'_> {
         element: &impl Fn(&mut Cursor<'_>) -> Option<T>,
         all: &mut Vec<T>,
     ) -> Result<(), Malformed> {
-        let (what, first) = ("an array, as in the first row of `data`", all.len());
+        let (expected, first) = ("an array, as in the first row of `data`", all.len());
         let count = match depth + 1 == self.nesting.rank {
-            true => cursor.array(what, |cursor, _| self.push(cursor, element, all))?,
-            false => cursor.array(what, |cursor, _| {
+            true => cursor.array(expected, |cursor, _| self.push(cursor, element, all))?,
+            false => cursor.array(expected, |cursor, _| {
                 self.array(cursor, depth + 1, element, all)
             })?,
         } as i64;
@@ -119,21 +119,22 @@ impl Reader<'_> {
         all: &mut Vec<T>,
     ) -> Result<(), Malformed> {
         let start = *cursor;
-        let value = element(cursor).ok_or_else(|| refuse(start, self.datatype, all.len()))?;
+        let value =
+            element(cursor).ok_or_else(|| element_error(start, self.datatype, all.len()))?;
         all.push(value);
         Ok(())
     }
 }
 
 #[cold]
-fn refuse(cursor: Cursor<'_>, datatype: DataType, index: usize) -> Malformed {
-    let what = match datatype {
+fn element_error(cursor: Cursor<'_>, datatype: DataType, index: usize) -> Malformed {
+    let expected = match datatype {
         DataType::Bool => "true, false, 1 or 0".to_owned(),
         DataType::Bytes => "a string".to_owned(),
         _ if datatype.is_float() => format!("a number in the range of {datatype}"),
         _ => format!("an integer in the range of {datatype}"),
     };
     cursor
-        .expected(&what)
+        .expected(&expected)
         .within(format_args!("element {index}"))
 }

@@ -105,7 +105,11 @@ pub fn predictions_json(reply: &Reply) -> Value {
     let predictions = match &reply.outputs[..] {
         [only] => nested(only),
         outputs => {
-            let all = Map::from_iter(outputs.iter().map(|one| (one.name.clone(), nested(one))));
+            let all = Map::from_iter(
+                outputs
+                    .iter()
+                    .map(|output| (output.name.clone(), nested(output))),
+            );
             let mut lengths = all.values().map(|rows| rows.as_array().map(Vec::len));
             let rows = lengths
                 .next()

@@ -5,7 +5,7 @@ use super::{
     tensor::{self, Unknown, locate, parameters},
 };
 use crate::{
-    Malformed, Output, Reply, Request, Wanted,
+    Malformed, Output, Reply, Request, RequestedOutput,
     message::{CLASSIFICATION, check_unused, excerpt, unsupported},
 };
 use holdfast_tensor::Named;
@@ -23,7 +23,7 @@ pub fn read_request(body: &[u8], header_length: Option<usize>) -> Result<Request
         ));
     }
     let (mut cursor, mut raw) = split(body, header_length)?;
-    let (mut request, mut inputs, mut wanted, mut unknown) =
+    let (mut request, mut inputs, mut requested, mut unknown) =
         (Request::default(), None, Vec::new(), None);
     cursor.object(REQUEST, |cursor, member| {
         match member {
@@ -32,7 +32,14 @@ pub fn read_request(body: &[u8], header_length: Option<usize>) -> Result<Request
                 return Err(Malformed("`inputs` is specified twice".into()));
             }
             "inputs" => inputs = Some(tensors(cursor, "input", &mut raw, Unknown::Reject, named)?),
-            "outputs" => wanted = list(cursor, "an array for `outputs`", "output", read_wanted)?,
+            "outputs" => {
+                requested = list(
+                    cursor,
+                    "an array for `outputs`",
+                    "output",
+                    read_requested_output,
+                )?
+            }
             "parameters" => parameters(cursor, Unknown::Reject, |name, value| {
                 match name {
                     "binary_data_output" => request.is_binary = value.switch(name)?,
@@ -57,11 +64,11 @@ pub fn read_request(body: &[u8], header_length: Option<usize>) -> Result<Request
         return Err(unsupported("field", &member));
     }
     finish(cursor, raw)?;
-    let settle = |(wanted, is_binary): (Wanted, Option<bool>)| Wanted {
+    let settle = |(requested, is_binary): (RequestedOutput, Option<bool>)| RequestedOutput {
         is_binary: is_binary.unwrap_or(request.is_binary),
-        ..wanted
+        ..requested
     };
-    request.outputs = wanted.into_iter().map(settle).collect();
+    request.outputs = requested.into_iter().map(settle).collect();
     Ok(request)
 }
 
@@ -173,27 +180,27 @@ pub(super) fn finish(mut cursor: Cursor<'_>, raw: Option<&[u8]>) -> Result<(), M
     }
 }
 
-fn text_or_number(cursor: &mut Cursor<'_>, what: &str) -> Result<String, Malformed> {
+fn text_or_number(cursor: &mut Cursor<'_>, expected: &str) -> Result<String, Malformed> {
     match cursor.peek() {
         Some(b'-' | b'0'..=b'9') => {
             let (start, word) = (*cursor, cursor.word());
             word.parse::<f64>()
                 .map(|_| word.to_owned())
-                .map_err(|_| start.expected(what))
+                .map_err(|_| start.expected(expected))
         }
-        _ => Ok(cursor.text(what)?.into_owned()),
+        _ => Ok(cursor.text(expected)?.into_owned()),
     }
 }
 
 /// Reads an array of inputs or outputs. An error identifies the invalid item.
 fn list<T>(
     cursor: &mut Cursor<'_>,
-    what: &str,
+    expected: &str,
     role: &str,
     mut item: impl FnMut(&mut Cursor<'_>) -> Result<T, Malformed>,
 ) -> Result<Vec<T>, Malformed> {
     let mut all = Vec::new();
-    cursor.array(what, |cursor, index| {
+    cursor.array(expected, |cursor, index| {
         let start = *cursor;
         all.push(item(cursor).map_err(|error| locate(error, start, role, index))?);
         Ok(())
@@ -208,20 +215,22 @@ fn tensors<T>(
     unknown: Unknown,
     keep: impl Fn(Output) -> T,
 ) -> Result<Vec<T>, Malformed> {
-    let what = r#"an array of tensors such as [{"name": "x", "datatype": "FP32", "shape": [1, 2], "data": [0.5, 3]}]"#;
-    list(cursor, what, role, |cursor| {
+    let expected = r#"an array of tensors such as [{"name": "x", "datatype": "FP32", "shape": [1, 2], "data": [0.5, 3]}]"#;
+    list(cursor, expected, role, |cursor| {
         tensor::read(cursor, raw, unknown).map(&keep)
     })
 }
 
 /// Reads a requested output, which may be a bare name, and its `binary_data` parameter, if any.
-fn read_wanted(cursor: &mut Cursor<'_>) -> Result<(Wanted, Option<bool>), Malformed> {
-    let what = r#"an output such as {"name": "y"}"#;
+fn read_requested_output(
+    cursor: &mut Cursor<'_>,
+) -> Result<(RequestedOutput, Option<bool>), Malformed> {
+    let expected = r#"an output such as {"name": "y"}"#;
     let (mut name, mut is_binary, mut classification) = (None, None, 0);
     if cursor.peek() == Some(b'"') {
-        name = Some(cursor.text(what)?.into_owned());
+        name = Some(cursor.text(expected)?.into_owned());
     } else {
-        cursor.object(what, |cursor, member| match member {
+        cursor.object(expected, |cursor, member| match member {
             "name" => cursor
                 .text("a string for `name`")
                 .map(|text| name = Some(text.into_owned())),
@@ -236,10 +245,10 @@ fn read_wanted(cursor: &mut Cursor<'_>) -> Result<(Wanted, Option<bool>), Malfor
             _ => Err(unsupported("field", member)),
         })?;
     }
-    let wanted = Wanted {
-        name: name.ok_or_else(|| Malformed(format!("`name` is missing; expected {what}")))?,
+    let requested = RequestedOutput {
+        name: name.ok_or_else(|| Malformed(format!("`name` is missing; expected {expected}")))?,
         is_binary: false,
         classification,
     };
-    Ok((wanted, is_binary))
+    Ok((requested, is_binary))
 }

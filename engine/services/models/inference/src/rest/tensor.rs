@@ -9,7 +9,7 @@ use crate::{
     Malformed, Output, Parameter,
     layout::{self, MAX_RANK},
     message::{
-        LABELS, check_content_type, check_unused, excerpt, refuse_shared_memory, unsupported,
+        LABELS, check_content_type, check_unused, excerpt, reject_shared_memory, unsupported,
     },
 };
 use holdfast_tensor::{Data, DataType, Tensor};
@@ -32,7 +32,7 @@ pub(super) fn parameters(
     mut take: impl FnMut(&str, Parameter) -> Result<(), Malformed>,
 ) -> Result<(), Malformed> {
     cursor.object("an object for `parameters`", |cursor, name| {
-        refuse_shared_memory(name)?;
+        reject_shared_memory(name)?;
         match cursor.peek() {
             Some(b'"') if name == "content_type" && unknown == Unknown::Reject => {
                 check_content_type(&cursor.text("a text")?)
@@ -76,15 +76,15 @@ pub(super) fn locate(
     role: &str,
     index: usize,
 ) -> Malformed {
-    let mut place = format!("{role} {index}");
+    let mut location = format!("{role} {index}");
     // The object may be malformed after its name.
     let _ = cursor.object("", |cursor, member| match member {
         "name" => cursor
             .text("")
-            .map(|name| place = format!("{role} `{}`", excerpt(&name))),
+            .map(|name| location = format!("{role} `{}`", excerpt(&name))),
         _ => cursor.skip(),
     });
-    error.within(place)
+    error.within(location)
 }
 
 /// The members of a tensor object, which may appear in any order.
@@ -248,9 +248,9 @@ fn zipmap(cursor: &mut Cursor<'_>) -> Result<Tensor, Malformed> {
     let (mut columns, mut all) = (BTreeMap::<String, usize>::new(), Vec::new());
     let rows = cursor.array("an array for `zipmap`", |cursor, index| {
         let mut row = vec![None; columns.len()];
-        let differs = |how: String| {
+        let differs = |detail: String| {
             Malformed(format!(
-                "row {index} of `zipmap` {how}; expected the same classes as row 0"
+                "row {index} of `zipmap` {detail}; expected the same classes as row 0"
             ))
         };
         cursor.object(

@@ -2,7 +2,7 @@
 
 use super::Body;
 use crate::{
-    Parameter, Reply, Request, Wanted,
+    Parameter, Reply, Request, RequestedOutput,
     message::{CLASSIFICATION, LABELS},
 };
 use holdfast_tensor::{Data, Tensor, bf16_to_f32, f16_to_f32};
@@ -18,17 +18,17 @@ pub fn write_request(request: &Request) -> Body {
     });
     if !request.outputs.is_empty() {
         writer.put(",\"outputs\":");
-        writer.list(&request.outputs, Writer::wanted);
+        writer.list(&request.outputs, Writer::requested_output);
     }
     writer.text_member("id", &request.id);
-    let given = request
+    let parameters = request
         .parameters
         .iter()
         .map(|(name, value)| (name.as_str(), value));
     let binary = request
         .is_binary
         .then_some(("binary_data_output", &Parameter::Bool(true)));
-    writer.parameters(given.chain(binary));
+    writer.parameters(parameters.chain(binary));
     writer.finish()
 }
 
@@ -182,12 +182,12 @@ impl<'a> Writer<'a> {
         }
     }
 
-    fn wanted(&mut self, wanted: &Wanted) {
+    fn requested_output(&mut self, requested: &RequestedOutput) {
         self.put("{\"name\":");
-        self.value(&wanted.name);
-        let binary = ("binary_data", &Parameter::Bool(wanted.is_binary));
-        let count = Parameter::Int(wanted.classification.try_into().unwrap_or(i64::MAX));
-        let classes = (wanted.classification > 0).then_some((CLASSIFICATION, &count));
+        self.value(&requested.name);
+        let binary = ("binary_data", &Parameter::Bool(requested.is_binary));
+        let count = Parameter::Int(requested.classification.try_into().unwrap_or(i64::MAX));
+        let classes = (requested.classification > 0).then_some((CLASSIFICATION, &count));
         self.parameters([binary].into_iter().chain(classes));
         self.put("}");
     }
@@ -200,9 +200,9 @@ impl<'a> Writer<'a> {
         self.value(tensor.shape());
         let size = (form == Form::Binary).then(|| Parameter::Int(tensor.data().raw_len() as i64));
         let labels = labels.map(Parameter::Text);
-        let given = [("binary_data_size", &size), (LABELS, &labels)];
+        let parameters = [("binary_data_size", &size), (LABELS, &labels)];
         self.parameters(
-            given
+            parameters
                 .into_iter()
                 .filter_map(|(name, value)| Some((name, value.as_ref()?))),
         );

@@ -16,7 +16,7 @@ fn elements(datatype: &str, data: &str) -> Result<Tensor, String> {
 }
 
 #[test]
-fn data_may_be_flat_or_nested_and_in_any_place() {
+fn data_may_be_flat_or_nested_and_in_any_position() {
     for members in [
         r#""datatype": "FP32", "shape": [2, 2], "data": [1, 2.0, 3e0, 4]"#,
         r#""data": [[1, 2], [3, 4]], "shape": [2, 2], "datatype": "fp32""#,
@@ -87,12 +87,12 @@ fn the_members_around_the_inputs_are_read() {
         "id": 17, "model_name": "m", "inputs": [], "parameters": {"content_type": "pd", "headers": {}, "none": null,
         "big": 18446744073709551615, "whole": 2.0, "binary_data_output": true}}"#;
     let request = rest::read_request(format!("\u{feff}{body}\n").as_bytes(), None).unwrap();
-    let wanted: Vec<_> = request
+    let requested: Vec<_> = request
         .outputs
         .iter()
-        .map(|one| (&*one.name, one.is_binary, one.classification))
+        .map(|output| (&*output.name, output.is_binary, output.classification))
         .collect();
-    assert_eq!(wanted, [("a", true, 0), ("b", false, 2)]);
+    assert_eq!(requested, [("a", true, 0), ("b", false, 2)]);
     let numbers: Vec<_> = request
         .parameters
         .iter()
@@ -109,13 +109,13 @@ fn the_members_around_the_inputs_are_read() {
 }
 
 #[test]
-fn a_wrong_tensor_is_told_with_its_place() {
+fn a_wrong_tensor_is_reported_with_its_location() {
     let shaped = |shape: &str, data: &str| {
         input(&format!(
             r#""datatype": "FP32", "shape": {shape}, "data": {data}"#
         ))
     };
-    for (result, told) in [
+    for (result, expected) in [
         (
             elements("INT32", "[1, 1.5]"),
             "element 1: expected an integer in the range of INT32, but found `1.5`",
@@ -151,7 +151,7 @@ fn a_wrong_tensor_is_told_with_its_place() {
     ] {
         let error = result.unwrap_err();
         assert!(
-            error.starts_with("input `x`: ") && error.contains(told),
+            error.starts_with("input `x`: ") && error.contains(expected),
             "{error}"
         );
     }
@@ -179,7 +179,7 @@ fn a_wrong_body_is_shown_the_right_form() {
         );
     }
     let json = r#"{"inputs": [{"name": "x", "datatype": "INT16", "shape": [1], "parameters": {"binary_data_size": 2}}]}"#;
-    for (error, told) in [
+    for (error, expected) in [
         (
             message(r#"{"signature_name": "s", "instances": []}"#, None),
             "`instances` but no `inputs`",
@@ -203,13 +203,13 @@ fn a_wrong_body_is_shown_the_right_form() {
             "do not belong to any tensor",
         ),
     ] {
-        assert!(error.contains(told), "{error}");
+        assert!(error.contains(expected), "{error}");
     }
 }
 
 #[test]
-fn wrong_grpc_contents_are_refused() {
-    for (datatype, raw, told) in [
+fn wrong_grpc_contents_are_rejected() {
+    for (datatype, raw, expected) in [
         (
             "INT8",
             0,
@@ -235,7 +235,7 @@ fn wrong_grpc_contents_are_refused() {
             ..Default::default()
         };
         let error = grpc::read_request(message).unwrap_err().0;
-        assert!(error.contains(told), "{error}");
+        assert!(error.contains(expected), "{error}");
     }
 }
 

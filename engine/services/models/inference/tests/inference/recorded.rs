@@ -14,10 +14,10 @@ use serde_json::Value;
 use std::fs;
 
 fn exchanges(file: &str) -> Vec<Value> {
-    let Some(folder) = public("open-inference-protocol") else {
+    let Some(directory) = public("open-inference-protocol") else {
         return Vec::new();
     };
-    serde_json::from_slice(&fs::read(folder.join(file)).unwrap()).unwrap()
+    serde_json::from_slice(&fs::read(directory.join(file)).unwrap()).unwrap()
 }
 
 fn bytes(base64: &Value) -> Vec<u8> {
@@ -58,11 +58,11 @@ fn inputs_of(call: &str) -> Vec<Named> {
 fn data_of(values: &Value) -> Data {
     let values = values.as_array().unwrap();
     match values[0].is_string() {
-        true => Data::Bytes(values.iter().map(|one| text(one).into()).collect()),
+        true => Data::Bytes(values.iter().map(|value| text(value).into()).collect()),
         false => Data::F32(
             values
                 .iter()
-                .map(|one| one.as_f64().unwrap() as f32)
+                .map(|value| value.as_f64().unwrap() as f32)
                 .collect(),
         ),
     }
@@ -72,7 +72,7 @@ fn data_of(values: &Value) -> Data {
 fn http_requests_and_replies_are_read() {
     for exchange in exchanges("http.json")
         .iter()
-        .filter(|one| text(&one["call"]).starts_with("infer"))
+        .filter(|item| text(&item["call"]).starts_with("infer"))
     {
         let call = text(&exchange["call"]);
         let request = body(&exchange["request"])
@@ -118,14 +118,14 @@ fn http_requests_and_replies_are_read() {
                 "{call}"
             );
             if let Some(request) = &request {
-                let asked = request
+                let requested = request
                     .outputs
                     .get(index)
-                    .map_or((&output.name, request.is_binary), |one| {
-                        (&one.name, one.is_binary)
+                    .map_or((&output.name, request.is_binary), |item| {
+                        (&item.name, item.is_binary)
                     });
                 assert_eq!(
-                    (asked, &request.id),
+                    (requested, &request.id),
                     ((&output.name, output.is_binary), &reply.id),
                     "{call}"
                 );
@@ -158,7 +158,7 @@ fn check_inference(exchange: &Value) {
         (&inputs_of(text(&exchange["call"])), true)
     );
     assert_eq!(
-        request.outputs.first().map_or("", |one| &one.name),
+        request.outputs.first().map_or("", |output| &output.name),
         text(&sent["outputs"][0]["name"])
     );
     for (name, value) in sent["parameters"].as_object().into_iter().flatten() {
@@ -271,7 +271,7 @@ fn grpc_messages_have_the_recorded_meaning() {
 
 #[test]
 fn the_examples_of_the_sample_models_are_read() {
-    let Some(folder) = public("models") else {
+    let Some(directory) = public("models") else {
         return;
     };
     for (model, rows) in [
@@ -281,7 +281,8 @@ fn the_examples_of_the_sample_models_are_read() {
         ("rf_wine", 96),
     ] {
         let (inputs, outputs) =
-            rest::read_examples(&fs::read(folder.join(format!("{model}.json"))).unwrap()).unwrap();
+            rest::read_examples(&fs::read(directory.join(format!("{model}.json"))).unwrap())
+                .unwrap();
         assert!(!inputs.is_empty() && !outputs.is_empty());
         assert!(
             inputs

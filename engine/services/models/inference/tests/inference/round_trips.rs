@@ -1,7 +1,7 @@
 //! Random messages of all types: whole, and damaged.
 
 use crate::tensor;
-use holdfast_inference::{Output, Parameter, Reply, Request, Wanted, grpc, rest};
+use holdfast_inference::{Output, Parameter, Reply, Request, RequestedOutput, grpc, rest};
 use holdfast_tensor::{Data, DataType, Tensor};
 use prost::Message;
 use rand::{Rng, SeedableRng};
@@ -48,7 +48,7 @@ fn messages(rng: &mut ChaCha8Rng) -> (Request, Reply) {
         parameters: parameters.clone(),
         outputs: outputs.collect(),
     };
-    let outputs = vec![Wanted {
+    let outputs = vec![RequestedOutput {
         name: "y".into(),
         is_binary: rng.random(),
         classification: rng.random_range(0..3),
@@ -108,8 +108,8 @@ fn messages_of_every_type_come_back() {
         );
 
         let (model, version, read) = grpc::read_request(as_grpc_request(&reply)).unwrap();
-        let is_raw = |one: &Output| {
-            one.is_binary || matches!(one.tensor.datatype(), DataType::F16 | DataType::BF16)
+        let is_raw = |output: &Output| {
+            output.is_binary || matches!(output.tensor.datatype(), DataType::F16 | DataType::BF16)
         };
         assert_eq!(
             (&*model, &*version, read.is_binary),
@@ -171,8 +171,8 @@ fn floats_next_to_a_tie_round_as_in_the_standard_library() {
     }
 }
 
-fn damage(rng: &mut ChaCha8Rng, mut bytes: Vec<u8>) -> Vec<u8> {
-    let pieces = [
+fn corrupt(rng: &mut ChaCha8Rng, mut bytes: Vec<u8>) -> Vec<u8> {
+    let fragments = [
         "[",
         "]",
         "{",
@@ -196,25 +196,28 @@ fn damage(rng: &mut ChaCha8Rng, mut bytes: Vec<u8>) -> Vec<u8> {
         match rng.random_range(0..10) {
             0 => bytes.truncate(at),
             1 | 2 => bytes[at..end].fill(rng.random()),
-            _ => drop(bytes.splice(at..end, pieces[rng.random_range(0..pieces.len())].bytes())),
+            _ => drop(bytes.splice(
+                at..end,
+                fragments[rng.random_range(0..fragments.len())].bytes(),
+            )),
         }
     }
     bytes
 }
 
 #[test]
-fn damaged_messages_cause_no_panic() {
+fn corrupt_messages_cause_no_panic() {
     let mut rng = ChaCha8Rng::seed_from_u64(3);
     let nested = br#"{"inputs": [{"data": [[[1, 2]], [[3, NaN]]], "name": "x", "shape": [-1, 1, 2], "datatype": "FP16"}],
         "outputs": [{"name": "p", "zipmap": [{"a": 1, "b": 0}, {"b": 1, "a": 0}]}]}"#;
     for _ in 0..20_000 {
         let (request, reply) = messages(&mut rng);
         let body = rest::write_request(&request);
-        let _ = rest::read_request(&damage(&mut rng, body.bytes), body.header_length);
+        let _ = rest::read_request(&corrupt(&mut rng, body.bytes), body.header_length);
         let body = rest::write_reply(&reply);
-        let _ = rest::read_reply(&damage(&mut rng, body.bytes), body.header_length);
-        let _ = rest::read_examples(&damage(&mut rng, nested.to_vec()));
-        let bytes = damage(&mut rng, as_grpc_request(&reply).encode_to_vec());
+        let _ = rest::read_reply(&corrupt(&mut rng, body.bytes), body.header_length);
+        let _ = rest::read_examples(&corrupt(&mut rng, nested.to_vec()));
+        let bytes = corrupt(&mut rng, as_grpc_request(&reply).encode_to_vec());
         let _ = Message::decode(&*bytes).map(grpc::read_request);
     }
 }

@@ -6,7 +6,7 @@ use crate::{finite_mean, table};
 use std::cmp::{Ordering, Reverse};
 
 /// The maximum number of distinct integers that are treated as categories.
-const MOST_CATEGORIES: usize = 32;
+const MAX_CATEGORIES: usize = 32;
 
 /// The minimum share of a bin in the stability index. It limits the effect of a tiny new category in a huge sample.
 const SMALLEST_SHARE: f64 = 1e-4;
@@ -105,9 +105,10 @@ pub(super) fn of_numbers(name: String, mut samples: Both<Vec<f64>>) -> FeatureDr
     // Adding zero turns -0 into 0.
     samples.iter_mut().flatten().for_each(|value| *value += 0.0);
     let tally = Tally::new(samples, |value| value.is_nan(), f64::total_cmp);
-    let few = ((tally.rows[0] + tally.rows[1]) / 10).clamp(2, MOST_CATEGORIES);
+    let max_categories = ((tally.rows[0] + tally.rows[1]) / 10).clamp(2, MAX_CATEGORIES);
     let is_whole = |value: &f64| value.fract() == 0.0;
-    let described = match tally.values.len() <= few && tally.values.iter().all(is_whole) {
+    let described = match tally.values.len() <= max_categories && tally.values.iter().all(is_whole)
+    {
         true => tally.describe_categories(|value| value.to_string()),
         false => tally.describe(
             quantile_bins(&tally.counts),

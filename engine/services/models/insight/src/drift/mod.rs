@@ -20,7 +20,7 @@ const LEVEL: f64 = 0.025;
 const SMALLEST_PSI: f64 = 0.1;
 
 /// The maximum number of features per row that are compared individually.
-const MOST_FEATURES: usize = 512;
+const MAX_FEATURES: usize = 512;
 
 /// A pair of values: one for the reference rows and one for the observed rows.
 type Both<T> = [T; 2];
@@ -74,11 +74,11 @@ pub fn drift(
     ];
     let mut found = [Vec::new(), Vec::new()];
     for ((side, specs, [before, after], columns), found) in sides.into_iter().zip(&mut found) {
-        for (whose, given) in [("reference", before.len()), ("observed", after.len())] {
-            if given != 0 && given != specs.len() {
-                let wanted = specs.len();
+        for (whose, actual) in [("reference", before.len()), ("observed", after.len())] {
+            if actual != 0 && actual != specs.len() {
+                let expected = specs.len();
                 return Err(format!(
-                    "the {whose} rows have {given} {side}, but the model has {wanted}"
+                    "the {whose} rows have {actual} {side}, but the model has {expected}"
                 ));
             }
         }
@@ -97,7 +97,7 @@ pub fn drift(
         };
         return Err(format!("nothing to compare: {reasons}"));
     }
-    let verdict = judge(found.iter_mut().flatten().collect(), rows);
+    let verdict = mark_drifted(found.iter_mut().flatten().collect(), rows);
     let [inputs, outputs] = found;
     Ok(DriftReport {
         reference_rows: rows[0] as u64,
@@ -110,7 +110,7 @@ pub fn drift(
 }
 
 /// Corrects the p-values for the number of features, and marks the features that have drifted.
-fn judge(features: Vec<&mut FeatureDrift>, rows: Both<usize>) -> DriftVerdict {
+fn mark_drifted(features: Vec<&mut FeatureDrift>, rows: Both<usize>) -> DriftVerdict {
     let p_values: Vec<f64> = features.iter().map(|feature| feature.p_value).collect();
     let has_enough = rows.iter().all(|count| *count >= FEWEST_ROWS);
     let mut has_drifted = false;
@@ -149,12 +149,9 @@ fn compare(
             "has the type {after}, but {before} in the reference"
         ));
     }
-    if tensors
-        .iter()
-        .all(|tensor| tensor.row_len() > MOST_FEATURES)
-    {
+    if tensors.iter().all(|tensor| tensor.row_len() > MAX_FEATURES) {
         if before.width().is_none() {
-            return Err(format!("has more than {MOST_FEATURES} strings per row"));
+            return Err(format!("has more than {MAX_FEATURES} strings per row"));
         }
         let name = &names.spec.name;
         let [(means, deviations), (new_means, new_deviations)] = tensors.map(summarise);
@@ -170,7 +167,7 @@ fn compare(
             "has rows of shape {after:?}, but {before:?} in the reference"
         ));
     }
-    let places = |data: &Data, at| (at..data.len()).step_by(width);
+    let indexes = |data: &Data, at| (at..data.len()).step_by(width);
     let features = (0..width).map(|at| match tensors.map(Tensor::data) {
         [Data::Bytes(before), Data::Bytes(after)] => {
             let texts = [before, after]
@@ -179,7 +176,7 @@ fn compare(
         }
         both => {
             let numbers =
-                both.map(|data| places(data, at).filter_map(|at| data.number(at)).collect());
+                both.map(|data| indexes(data, at).filter_map(|at| data.number(at)).collect());
             feature::of_numbers(names.get(at), numbers)
         }
     });

@@ -19,10 +19,9 @@ pub(super) fn totals(counts: &[Both<usize>]) -> Both<usize> {
 
 /// Combines p-values into one for the hypothesis that all the null hypotheses hold.
 pub(super) fn bonferroni(p_values: impl IntoIterator<Item = f64>) -> Option<f64> {
-    let (count, least) = (p_values.into_iter()).fold((0.0, 1.0_f64), |(count, least), p| {
-        (count + 1.0, least.min(p))
-    });
-    (count > 0.0).then(|| (count * least).min(1.0))
+    let (count, min) =
+        (p_values.into_iter()).fold((0.0, 1.0_f64), |(count, min), p| (count + 1.0, min.min(p)));
+    (count > 0.0).then(|| (count * min).min(1.0))
 }
 
 /// Runs the Kolmogorov-Smirnov test on the counts of ascending values. The p-value is conservative for large samples.
@@ -142,8 +141,8 @@ pub(super) fn fisher(hits: Both<usize>, rows: Both<usize>) -> Option<f64> {
         return None;
     }
     let ([n, m], total) = (rows.map(|count| count as f64), all as f64);
-    let (least, most) = (all.saturating_sub(rows[1]), all.min(rows[0]));
-    let mode = (((total + 1.0) * (n + 1.0) / (n + m + 2.0)) as usize).clamp(least, most);
+    let (min, max) = (all.saturating_sub(rows[1]), all.min(rows[0]));
+    let mode = (((total + 1.0) * (n + 1.0) / (n + m + 2.0)) as usize).clamp(min, max);
     // The probability of k + 1 hits in the reference, relative to that of k hits.
     let ratio = |k: usize| {
         let k = k as f64;
@@ -153,8 +152,8 @@ pub(super) fn fisher(hits: Both<usize>, rows: Both<usize>) -> Option<f64> {
         *weight *= factor;
         (*weight > 1e-300).then_some((k, *weight))
     };
-    let up = (mode..most).map(|k| (k + 1, ratio(k))).scan(1.0, step);
-    let down = (least..mode)
+    let up = (mode..max).map(|k| (k + 1, ratio(k))).scan(1.0, step);
+    let down = (min..mode)
         .rev()
         .map(|k| (k, 1.0 / ratio(k)))
         .scan(1.0, step);

@@ -4,10 +4,10 @@ use super::target::Target;
 use holdfast_tensor::{Data, Model, Tensor};
 
 /// The maximum number of rows per batch.
-const MOST_ROWS: usize = 1024;
+const MAX_ROWS: usize = 1024;
 
 /// The maximum size of a batch's inputs and outputs, in bytes.
-const MOST_BYTES: usize = 4 << 20;
+const MAX_BYTES: usize = 4 << 20;
 
 /// A feature that can affect the prediction, as the index of its input and its index within a row of that input.
 pub(super) type Player = (usize, usize);
@@ -15,12 +15,14 @@ pub(super) type Player = (usize, usize);
 /// Returns, in order, the features in which the row differs from any of the given background rows.
 pub(super) fn players(row: &[Tensor], background: &[Tensor], rows: &[usize]) -> Vec<Player> {
     let mut players = Vec::new();
-    for (input, (one, many)) in row.iter().zip(background).enumerate() {
-        let width = one.row_len();
+    for (input, (instance, reference)) in row.iter().zip(background).enumerate() {
+        let width = instance.row_len();
         for at in 0..width {
-            let differs = |row: &usize| match (one.data(), many.data()) {
-                (Data::Bytes(one), Data::Bytes(many)) => one[at] != many[row * width + at],
-                (one, many) => one.show(at) != many.show(row * width + at),
+            let differs = |row: &usize| match (instance.data(), reference.data()) {
+                (Data::Bytes(instance), Data::Bytes(reference)) => {
+                    instance[at] != reference[row * width + at]
+                }
+                (instance, reference) => instance.show(at) != reference.show(row * width + at),
             };
             if rows.iter().any(differs) {
                 players.push((input, at));
@@ -37,7 +39,7 @@ pub(super) struct Game<'a> {
     row: &'a [Tensor],
     background: &'a [Tensor],
     players: &'a [Player],
-    most_rows: usize,
+    max_rows: usize,
     batch: Vec<Data>,
     rows: usize,
     bytes: usize,
@@ -60,7 +62,7 @@ impl<'a> Game<'a> {
             row,
             background,
             players,
-            most_rows: if takes_batches { MOST_ROWS } else { 1 },
+            max_rows: if takes_batches { MAX_ROWS } else { 1 },
             batch: row
                 .iter()
                 .map(|tensor| Data::zeros(tensor.datatype(), 0))
@@ -82,24 +84,24 @@ impl<'a> Game<'a> {
             .iter()
             .enumerate()
             .filter(|(player, _)| is_present(*player));
-        let mut present = present.map(|(_, place)| *place).peekable();
+        let mut present = present.map(|(_, feature)| *feature).peekable();
         for (input, to) in self.batch.iter_mut().enumerate() {
-            let (one, many) = (self.row[input].data(), self.background[input].data());
-            let (start, mut done) = (background_row * one.len(), 0);
-            while let Some((_, at)) = present.next_if(|place| place.0 == input) {
-                to.extend_from(many, start + done..start + at);
-                to.extend_from(one, at..at + 1);
+            let (instance, reference) = (self.row[input].data(), self.background[input].data());
+            let (start, mut done) = (background_row * instance.len(), 0);
+            while let Some((_, at)) = present.next_if(|feature| feature.0 == input) {
+                to.extend_from(reference, start + done..start + at);
+                to.extend_from(instance, at..at + 1);
                 done = at + 1;
             }
-            to.extend_from(many, start + done..start + one.len());
+            to.extend_from(reference, start + done..start + instance.len());
             self.bytes += match to {
-                Data::Bytes(texts) => texts.iter().rev().take(one.len()).map(Vec::len).sum(),
-                _ => one.raw_len(),
+                Data::Bytes(texts) => texts.iter().rev().take(instance.len()).map(Vec::len).sum(),
+                _ => instance.raw_len(),
             };
         }
         self.rows += 1;
         self.bytes += self.target.row_bytes;
-        if self.rows == self.most_rows || self.bytes >= MOST_BYTES {
+        if self.rows == self.max_rows || self.bytes >= MAX_BYTES {
             self.run()?;
         }
         Ok(())
@@ -115,9 +117,9 @@ impl<'a> Game<'a> {
 
     fn run(&mut self) -> Result<(), String> {
         let mut inputs = Vec::new();
-        for (data, one) in self.batch.iter_mut().zip(self.row) {
-            let data = std::mem::replace(data, Data::zeros(one.datatype(), 0));
-            let shape = [&[self.rows], one.row_shape()].concat();
+        for (data, instance) in self.batch.iter_mut().zip(self.row) {
+            let data = std::mem::replace(data, Data::zeros(instance.datatype(), 0));
+            let shape = [&[self.rows], instance.row_shape()].concat();
             inputs.push(Tensor::new(shape, data).map_err(|mismatch| mismatch.0)?);
         }
         let outputs = (self.model.run(&inputs))

@@ -14,7 +14,7 @@ use std::fmt;
 use target::Target;
 
 /// The maximum number of background rows in an explanation.
-const MOST_BACKGROUND: usize = 100;
+const MAX_BACKGROUND: usize = 100;
 
 /// The explanation of one prediction. The base and all contributions sum to the value.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -48,7 +48,7 @@ pub struct Contribution {
 /// Explains the output of `model` for one `row`, relative to its output for the `background`.
 ///
 /// `target` names an output feature, a label or an output, and defaults to the first float output. For a whole output,
-/// the largest element for this row is explained. The model runs on at most `most_rows` rows in total. `columns` is
+/// the largest element for this row is explained. The model runs on at most `max_rows` rows in total. `columns` is
 /// used only if it has one name per input feature.
 pub fn explain(
     model: &dyn Model,
@@ -56,13 +56,13 @@ pub fn explain(
     row: &[Tensor],
     background: &[Tensor],
     target: Option<&str>,
-    most_rows: usize,
+    max_rows: usize,
 ) -> Result<PredictionExplanation, String> {
     let signature = model.signature();
     let available = check(signature, row, background)?;
-    let candidates = spread(available.min(MOST_BACKGROUND), available);
+    let candidates = spread(available.min(MAX_BACKGROUND), available);
     let players = game::players(row, background, &candidates);
-    let plan = Plan::new(players.len(), candidates.len(), most_rows)?;
+    let plan = Plan::new(players.len(), candidates.len(), max_rows)?;
     let chosen = spread(plan.background, candidates.len());
     let chosen: Vec<usize> = chosen.into_iter().map(|at| candidates[at]).collect();
 
@@ -120,17 +120,17 @@ fn check(signature: &Signature, row: &[Tensor], background: &[Tensor]) -> Result
     if available == 0 {
         return Err("an explanation requires background rows, but there are none".to_owned());
     }
-    let wanted = signature.inputs.len();
-    for (whose, given) in [("row", row.len()), ("background", background.len())] {
-        if given != wanted {
+    let expected = signature.inputs.len();
+    for (whose, actual) in [("row", row.len()), ("background", background.len())] {
+        if actual != expected {
             return Err(format!(
-                "the {whose} has {given} inputs, but the model has {wanted}"
+                "the {whose} has {actual} inputs, but the model has {expected}"
             ));
         }
     }
-    for (spec, (one, many)) in signature.inputs.iter().zip(row.iter().zip(background)) {
-        let (name, datatype, shape) = (&spec.name, one.datatype(), one.shape());
-        if shape.first() != Some(&1) || one.data().is_empty() {
+    for (spec, (instance, reference)) in signature.inputs.iter().zip(row.iter().zip(background)) {
+        let (name, datatype, shape) = (&spec.name, instance.datatype(), instance.shape());
+        if shape.first() != Some(&1) || instance.data().is_empty() {
             return Err(format!(
                 "an explanation requires exactly one row, but input `{name}` has the shape {shape:?}"
             ));
@@ -140,12 +140,12 @@ fn check(signature: &Signature, row: &[Tensor], background: &[Tensor]) -> Result
                 "input `{name}` is {datatype} {shape:?}, but the model expects {spec}"
             ));
         }
-        let shape = [&[available], one.row_shape()].concat();
-        if (many.datatype(), many.shape()) != (datatype, &shape[..]) {
+        let shape = [&[available], instance.row_shape()].concat();
+        if (reference.datatype(), reference.shape()) != (datatype, &shape[..]) {
             return Err(format!(
                 "input `{name}` of the background is {} {:?}, but the row requires {datatype} {shape:?}",
-                many.datatype(),
-                many.shape()
+                reference.datatype(),
+                reference.shape()
             ));
         }
     }

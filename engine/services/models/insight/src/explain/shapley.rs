@@ -14,7 +14,7 @@ const FEWEST_BACKGROUND: usize = 4;
 const FEWEST_PAIRS: usize = 2;
 
 /// The maximum number of permutation pairs per background row.
-const MOST_PAIRS: usize = 256;
+const MAX_PAIRS: usize = 256;
 
 /// The allocation of an explanation's row budget.
 pub(super) struct Plan {
@@ -39,9 +39,9 @@ pub(super) struct Solution {
 
 impl Plan {
     /// Uses as many background rows as the budget allows, then picks the best method that still fits.
-    pub fn new(players: usize, available: usize, most_rows: usize) -> Result<Plan, String> {
+    pub fn new(players: usize, available: usize, max_rows: usize) -> Result<Plan, String> {
         // The explained row runs once, and each background row once.
-        let budget = most_rows.min(LARGEST_BUDGET);
+        let budget = max_rows.min(LARGEST_BUDGET);
         let to_enumerate = ((1_usize << players.min(30)) - 1).max(1);
         let per_pair = 2 * players.saturating_sub(1);
         let cheapest = to_enumerate.min(1 + FEWEST_PAIRS * per_pair);
@@ -57,7 +57,7 @@ impl Plan {
         let method = match to_enumerate <= per_row {
             true => Method::Enumerate,
             false => Method::Sample {
-                pairs: ((per_row - 1) / per_pair).min(MOST_PAIRS),
+                pairs: ((per_row - 1) / per_pair).min(MAX_PAIRS),
             },
         };
         Ok(Plan {
@@ -98,8 +98,9 @@ fn enumerate(
     }
     let values = game.finish()?;
     // Using differences from the full output keeps the value of a player with no effect at exactly zero.
-    let mean_gap =
-        |outcomes: &[f64]| outcomes.iter().map(|one| one - value).sum::<f64>() / rows.len() as f64;
+    let mean_gap = |outcomes: &[f64]| {
+        outcomes.iter().map(|outcome| outcome - value).sum::<f64>() / rows.len() as f64
+    };
     let gaps: Vec<f64> = values
         .chunks(rows.len())
         .map(mean_gap)
@@ -150,12 +151,12 @@ fn sample(
         .chunks(values.len() / rows.len())
         .zip(orders.chunks(pairs))
     {
-        let (alone, walks) = (values[0], values[1..].as_chunks::<2>().0);
-        base += alone;
+        let (baseline, walks) = (values[0], values[1..].as_chunks::<2>().0);
+        base += baseline;
         // The outputs for two coalitions: the players before `cut`, and the players from `cut` on.
         let outcomes = |pair: usize, cut: usize| match cut {
-            0 => [alone, value],
-            _ if cut == players => [value, alone],
+            0 => [baseline, value],
+            _ if cut == players => [value, baseline],
             _ => walks[pair * (players - 1) + cut - 1],
         };
         for (player, (sum, variance)) in sums.iter_mut().enumerate() {

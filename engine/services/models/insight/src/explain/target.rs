@@ -4,7 +4,7 @@ use crate::names::Names;
 use holdfast_tensor::{Spec, Tensor};
 
 /// The maximum number of names per output in an error message.
-const MOST_LISTED: usize = 20;
+const MAX_LISTED: usize = 20;
 
 /// One numeric element of a row of one output.
 pub(super) struct Target {
@@ -23,7 +23,7 @@ impl Target {
     pub fn find(
         specs: &[Spec],
         outputs: &[Tensor],
-        wanted: Option<&str>,
+        requested: Option<&str>,
     ) -> Result<Target, String> {
         let names = Names::of(specs, outputs, &[]);
         let usable = (0..names.len()).filter(|&output| {
@@ -34,30 +34,33 @@ impl Target {
         let Some(&first) = usable.first() else {
             return Err("the model has no numeric per-row output".to_owned());
         };
-        let whole = |&output: &usize| (output, largest(&outputs[output]));
-        let (output, at) = match wanted {
+        let with_largest = |&output: &usize| (output, largest(&outputs[output]));
+        let (output, at) = match requested {
             None => {
                 let float = usable
                     .iter()
                     .find(|output| outputs[**output].datatype().is_float());
-                whole(float.unwrap_or(&first))
+                with_largest(float.unwrap_or(&first))
             }
-            Some(wanted) => {
-                let by_output = usable.iter().find(|output| specs[**output].name == wanted);
+            Some(requested) => {
+                let by_output = usable
+                    .iter()
+                    .find(|output| specs[**output].name == requested);
                 let by_element = |&output: &usize| {
                     let names = &names[output];
-                    let named = (0..outputs[output].row_len()).find(|at| names.get(*at) == wanted);
-                    Some((output, named.or_else(|| names.labelled(wanted))?))
+                    let named =
+                        (0..outputs[output].row_len()).find(|at| names.get(*at) == requested);
+                    Some((output, named.or_else(|| names.labelled(requested))?))
                 };
                 let found = by_output
-                    .map(whole)
+                    .map(with_largest)
                     .or_else(|| usable.iter().find_map(by_element));
                 found.ok_or_else(|| {
                     let all = usable
                         .iter()
                         .map(|&at| list(&names[at], outputs[at].row_len()));
                     let all = all.collect::<Vec<_>>().join(", ");
-                    format!("numeric target `{wanted}` not found; choose one of {all}")
+                    format!("numeric target `{requested}` not found; choose one of {all}")
                 })?
             }
         };
@@ -106,9 +109,9 @@ fn largest(tensor: &Tensor) -> usize {
 }
 
 fn list(names: &Names, width: usize) -> String {
-    let first = (0..width.min(MOST_LISTED)).map(|at| format!("`{}`", names.get(at)));
+    let first = (0..width.min(MAX_LISTED)).map(|at| format!("`{}`", names.get(at)));
     let first = first.collect::<Vec<_>>().join(", ");
-    match width > MOST_LISTED {
+    match width > MAX_LISTED {
         true => format!("{first}, … `{}`", names.get(width - 1)),
         false => first,
     }

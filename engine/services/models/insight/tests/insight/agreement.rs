@@ -30,7 +30,7 @@ fn rows_agree_within_the_tolerance_and_only_in_the_same_shape() {
     );
     let brief: Vec<_> = found
         .iter()
-        .map(|one| (one.rows, one.equal_rows, one.largest_difference))
+        .map(|output| (output.rows, output.equal_rows, output.largest_difference))
         .collect();
     assert_eq!(
         brief,

@@ -44,8 +44,8 @@ fn counted(counts: &[usize]) -> Tensor {
 
 type Draw = fn(&mut ChaCha8Rng) -> f64;
 
-fn draw(rows: usize, width: usize, random: &mut ChaCha8Rng, one: Draw) -> Tensor {
-    floats(width, (0..rows * width).map(|_| one(random)))
+fn draw(rows: usize, width: usize, random: &mut ChaCha8Rng, sample: Draw) -> Tensor {
+    floats(width, (0..rows * width).map(|_| sample(random)))
 }
 
 /// Makes features of the kinds that mislead simple tests.
@@ -169,7 +169,7 @@ fn tiny_changes_in_huge_samples_are_significant_but_no_drift() {
 #[test]
 fn p_values_match_scipy() {
     // These come from `ks_2samp`. Beyond the exact range, ours may be a little larger.
-    for (n, m, shift, wanted, tolerance) in [
+    for (n, m, shift, expected, tolerance) in [
         (20, 20, 0.3125, 0.174_533_005_698_068_26, 1e-9),
         (30, 50, 0.25, 0.076_690_894_695_193_5, 1e-9),
         (200, 150, 0.125, 0.094_762_053_385_655_62, 1e-9),
@@ -188,7 +188,7 @@ fn p_values_match_scipy() {
             1,
             (0..m).map(|at| (f64::from(at) + 0.37) / f64::from(m) + shift),
         );
-        let excess = feature(reference, observed).p_value / wanted - 1.0;
+        let excess = feature(reference, observed).p_value / expected - 1.0;
         assert!((-1e-9..tolerance).contains(&excess), "{n}, {m}: {excess}");
     }
     // These come from `chi2_contingency`, and for two categories from `fisher_exact`.
@@ -203,9 +203,12 @@ fn p_values_match_scipy() {
         (&[1000, 0], &[17, 3], 6.464_485_534_125_847e-6),
         (&[18, 2], &[11, 9], 0.030_950_305_143_853_538),
     ];
-    for (reference, observed, wanted) in tables {
+    for (reference, observed, expected) in tables {
         let found = feature(counted(reference), counted(observed)).p_value;
-        assert!((found / wanted - 1.0).abs() < 1e-9, "{found} for {wanted}");
+        assert!(
+            (found / expected - 1.0).abs() < 1e-9,
+            "{found} for {expected}"
+        );
     }
 }
 
@@ -239,13 +242,13 @@ fn wide_rows_are_summarised() {
     let found: Vec<_> = report
         .inputs
         .iter()
-        .map(|one| (&*one.name, one.is_drifted))
+        .map(|feature| (&*feature.name, feature.is_drifted))
         .collect();
     assert_eq!(found, [("mean(x0)", false), ("deviation(x0)", true)]);
 }
 
 #[test]
-fn features_are_named_by_tensor_column_label_or_place() {
+fn features_are_named_by_tensor_column_label_or_position() {
     let (one, two) = (floats(1, [0.0; 20]), floats(2, [0.0; 40]));
     let mut signature = Signature {
         inputs: vec![spec("age", &one), spec("x", &two)],
@@ -257,7 +260,7 @@ fn features_are_named_by_tensor_column_label_or_place() {
         outputs: vec![two],
     };
     let columns = ["a", "b", "c"].map(str::to_owned);
-    for (columns, wanted) in [
+    for (columns, expected) in [
         (&columns[..], "age b c p[no] p[yes]"),
         (&columns[..2], "age x[0] x[1] p[no] p[yes]"),
     ] {
@@ -268,12 +271,12 @@ fn features_are_named_by_tensor_column_label_or_place() {
             .chain(&report.outputs)
             .map(|one| &*one.name)
             .collect();
-        assert_eq!(names.join(" "), wanted);
+        assert_eq!(names.join(" "), expected);
     }
 }
 
 #[test]
-fn odd_tensors_are_left_out_or_refused() {
+fn odd_tensors_are_left_out_or_rejected() {
     let good = || floats(1, [1.0; 20]);
     let scalar = Tensor::new(Vec::new(), Data::F64(vec![1.0])).unwrap();
     let hollow = Tensor::new(vec![20, 0], Data::F64(Vec::new())).unwrap();
@@ -300,10 +303,10 @@ fn odd_tensors_are_left_out_or_refused() {
             .unwrap_err()
             .contains("`x0` has the type BYTES")
     );
-    for few in [vec![], vec![floats(1, [])], vec![floats(1, [7.0; 19])]] {
-        let report = attempt(vec![good()], few).unwrap();
+    for too_few in [vec![], vec![floats(1, [])], vec![floats(1, [7.0; 19])]] {
+        let report = attempt(vec![good()], too_few).unwrap();
         assert_eq!(report.verdict, DriftVerdict::TooFewRows);
-        assert!(report.inputs.iter().all(|one| !one.is_drifted));
+        assert!(report.inputs.iter().all(|feature| !feature.is_drifted));
     }
 }
 

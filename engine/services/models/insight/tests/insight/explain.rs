@@ -28,14 +28,19 @@ impl Formula {
 
     /// Explains `y[up]`, and checks the sum, the order, the budget and the batches.
     fn explain(&self, row: &[f64], background: &[f64], budget: usize) -> PredictionExplanation {
-        let [one, many] = [row, background].map(|all| [floats(row.len(), all.iter().copied())]);
-        let found = explain(self, &[], &one, &many, Some("up"), budget).unwrap();
-        let sum: f64 = found.contributions.iter().map(|one| one.contribution).sum();
+        let [item, reference] =
+            [row, background].map(|all| [floats(row.len(), all.iter().copied())]);
+        let found = explain(self, &[], &item, &reference, Some("up"), budget).unwrap();
+        let sum: f64 = found
+            .contributions
+            .iter()
+            .map(|item| item.contribution)
+            .sum();
         assert!((found.base + sum - found.value).abs() < 1e-9, "{found}");
         assert!(
             found
                 .contributions
-                .is_sorted_by_key(|one| -one.contribution.abs())
+                .is_sorted_by_key(|item| -item.contribution.abs())
         );
         let batches = std::mem::take(&mut *self.batches.lock().unwrap());
         assert!(batches.iter().sum::<usize>() <= budget);
@@ -78,7 +83,7 @@ fn of(found: &PredictionExplanation, at: usize) -> &Contribution {
     found
         .contributions
         .iter()
-        .find(|one| one.name == name)
+        .find(|contribution| contribution.name == name)
         .unwrap()
 }
 
@@ -96,9 +101,9 @@ fn a_linear_model_gives_each_weight_times_the_distance_from_the_mean() {
         assert_eq!(found.is_exact, is_exact);
         for (at, x) in row.iter().enumerate() {
             let mean = background[at..].iter().step_by(width).sum::<f64>() / rows as f64;
-            let one = of(&found, at);
-            assert!((one.contribution - (at % 5) as f64 * (x - mean)).abs() < 1e-9);
-            assert!(one.error < 1e-9);
+            let contribution = of(&found, at);
+            assert!((contribution.contribution - (at % 5) as f64 * (x - mean)).abs() < 1e-9);
+            assert!(contribution.error < 1e-9);
         }
     }
 }
@@ -112,8 +117,8 @@ fn a_product_is_shared_by_its_closed_form() {
         .into_iter()
         .enumerate()
     {
-        let wanted = (a - 1.0) * (1.0 / 3.0 + (b + c) / 6.0 + b * c / 3.0);
-        assert!((of(&found, at).contribution - wanted).abs() < 1e-12);
+        let expected = (a - 1.0) * (1.0 / 3.0 + (b + c) / 6.0 + b * c / 3.0);
+        assert!((of(&found, at).contribution - expected).abs() < 1e-12);
     }
     assert_eq!(of(&found, 3).contribution, 0.0);
 }
@@ -143,7 +148,7 @@ fn estimates_repeat_and_lie_within_their_errors() {
 }
 
 #[test]
-fn every_budget_is_kept_and_the_background_is_spread() {
+fn every_budget_is_respected_and_the_background_is_spread() {
     let model = Formula::new(|x| x[0]);
     for width in 1..7 {
         for budget in (85..400).step_by(7) {
@@ -174,15 +179,18 @@ fn targets_are_found_and_errors_name_the_cause() {
         explain(&model, &[], &[row], &[background], target, budget)
     };
     let (row, background) = (|| floats(1, [-2.0]), || floats(1, [1.0]));
-    for (target, wanted) in [
+    for (target, expected) in [
         (None, "y[down]"),
         (Some("y"), "y[down]"),
         (Some("y[up]"), "y[up]"),
     ] {
-        assert_eq!(run(row(), background(), target, 9).unwrap().target, wanted);
+        assert_eq!(
+            run(row(), background(), target, 9).unwrap().target,
+            expected
+        );
     }
     let scalar = Tensor::new(Vec::new(), Data::F64(vec![1.0])).unwrap();
-    for (refused, told) in [
+    for (result, expected) in [
         (
             run(row(), background(), Some("label"), 9),
             "one of `y[up]`, `y[down]`",
@@ -216,8 +224,8 @@ fn targets_are_found_and_errors_name_the_cause() {
         ),
         (run(row(), floats(1, [0.0]), None, 9), "NaN or infinite"),
     ] {
-        let refused = refused.unwrap_err();
-        assert!(refused.contains(told), "{refused}");
+        let result = result.unwrap_err();
+        assert!(result.contains(expected), "{result}");
     }
 }
 

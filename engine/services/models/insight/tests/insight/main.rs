@@ -16,7 +16,7 @@ fn floats(width: usize, values: impl IntoIterator<Item = f64>) -> Tensor {
 fn texts<T: ToString>(values: impl IntoIterator<Item = T>) -> Tensor {
     let values: Vec<_> = values
         .into_iter()
-        .map(|one| one.to_string().into_bytes())
+        .map(|value| value.to_string().into_bytes())
         .collect();
     Tensor::new(vec![values.len()], Data::Bytes(values)).unwrap()
 }

@@ -72,7 +72,7 @@ fn range(all: &[Size], start: i64, end: i64) -> Vec<Size> {
 
 fn elementwise(step: &Step) -> Option<Vec<Size>> {
     let operand =
-        |at| (step.elements(at)).filter(|_| step.shape(at).is_some_and(|one| one.len() < 2));
+        |at| (step.elements(at)).filter(|_| step.shape(at).is_some_and(|shape| shape.len() < 2));
     let operands: Vec<_> = (0..step.inputs.len()).map(operand).collect::<Option<_>>()?;
     let lengths = operands.iter().map(|all| all.len());
     let length = lengths.filter(|length| *length != 1).min().unwrap_or(1);

@@ -171,8 +171,8 @@ impl<'a> Analysis<'a> {
 
     /// Describes a constant list.
     fn constant(&self, data: &Data) -> Value {
-        let element = |(whole, float): (&i64, &f64)| match *whole as f64 == *float {
-            true => Size::Fixed(*whole),
+        let element = |(integer, float): (&i64, &f64)| match *integer as f64 == *float {
+            true => Size::Fixed(*integer),
             false => self.symbols.open(),
         };
         let elements = (data.len() <= MAX_TRACKED).then(|| {
@@ -180,7 +180,7 @@ impl<'a> Analysis<'a> {
             wholes.iter().zip(&*floats).map(element).collect()
         });
         let magnitude = match data {
-            Data::I64(all) => all.iter().map(|one| one.unsigned_abs()).max(),
+            Data::I64(all) => all.iter().map(|value| value.unsigned_abs()).max(),
             _ => None,
         };
         Value {
@@ -226,7 +226,11 @@ impl<'a> Analysis<'a> {
                 self.define(name, value);
             }
         }
-        graph.outputs.iter().map(|one| self.get(one.0)).collect()
+        graph
+            .outputs
+            .iter()
+            .map(|output| self.get(output.0))
+            .collect()
     }
 
     fn apply(&self, node: &Node, inputs: &[Option<Value>]) -> Vec<Value> {
@@ -243,7 +247,7 @@ impl<'a> Analysis<'a> {
         if node.operator == "CastLike" {
             step.inputs = &inputs[..inputs.len().min(1)];
         }
-        let given = || step.inputs.iter().flatten();
+        let present_inputs = || step.inputs.iter().flatten();
         let reads_shape = matches!(node.operator, "Shape" | "Size");
         let elements = elements::of(&step).filter(|all| all.len() <= MAX_TRACKED);
         let uses_row_count = (0..inputs.len()).any(|at| {
@@ -251,11 +255,11 @@ impl<'a> Analysis<'a> {
         });
         let is_random = node.operator.starts_with("Random")
             || matches!(node.operator, "Bernoulli" | "Multinomial");
-        let is_shared = given().all(Value::is_shared) && !is_random;
-        let has_rows = given().any(Value::has_rows) && !reads_shape;
+        let is_shared = present_inputs().all(Value::is_shared) && !is_random;
+        let has_rows = present_inputs().any(Value::has_rows) && !reads_shape;
         let (is_data, mixed_by) = (
-            given().any(|one| one.is_data) && !reads_shape,
-            given().find_map(|one| one.mixed_by.clone()),
+            present_inputs().any(|item| item.is_data) && !reads_shape,
+            present_inputs().find_map(|item| item.mixed_by.clone()),
         );
         let mut shapes = rules::shapes(&step).unwrap_or_default().into_iter();
 
@@ -264,7 +268,7 @@ impl<'a> Analysis<'a> {
             if let (Some([size]), Some(all)) = (shape.as_deref_mut(), &elements) {
                 *size = Size::Fixed(all.len() as i64);
             }
-            let axes = (shape.as_ref()).map(|all| all.iter().filter(|one| one.is_rows()).count());
+            let axes = (shape.as_ref()).map(|all| all.iter().filter(|item| item.is_rows()).count());
             let is_proven = is_shared
                 || (axes == Some(1) || (axes == Some(0) && !has_rows))
                     && (!uses_row_count || elements.is_some());
@@ -300,7 +304,7 @@ impl<'a> Analysis<'a> {
         }
         // The first result of a loop's body is its condition.
         let results = results.iter().skip(usize::from(node.operator == "Loop"));
-        results.map(|one| unknown(one.datatype)).collect()
+        results.map(|result| unknown(result.datatype)).collect()
     }
 
     /// Analyses a forward scan over values that are the same in every batch, as for nearest neighbours.
@@ -315,7 +319,7 @@ impl<'a> Analysis<'a> {
             return None;
         }
         let parameter = |(at, input): (usize, &Option<Value>)| {
-            let mut value = input.clone().filter(|one| !one.has_row_count())?;
+            let mut value = input.clone().filter(|value| !value.has_row_count())?;
             if at >= states {
                 value.is_shared().then_some(())?;
                 value.shape = Some(value.shape?.get(1..)?.to_vec());

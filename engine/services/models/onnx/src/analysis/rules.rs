@@ -167,7 +167,7 @@ fn standard(step: &Step) -> Option<Shape> {
         "Pad" => pad(step),
         "Tile" => {
             let repeat = |(size, times): (&Size, Size)| match (*size, times) {
-                (kept, ONE) | (ONE, kept) => Some(kept),
+                (product, ONE) | (ONE, product) => Some(product),
                 (size, _) => (!size.is_rows() && !times.is_rows()).then(|| symbols.open()),
             };
             step.shape(0)?
@@ -393,8 +393,9 @@ fn resize(step: &Step) -> Option<Shape> {
         return None;
     }
     if step.input(3).is_some() {
-        let is_kept = |(old, new): (&Size, &Size)| old == new || !old.is_rows() && !new.is_rows();
-        return target(step, 3).filter(|sizes| shape.iter().zip(sizes).all(is_kept));
+        let is_preserved =
+            |(old, new): (&Size, &Size)| old == new || !old.is_rows() && !new.is_rows();
+        return target(step, 3).filter(|sizes| shape.iter().zip(sizes).all(is_preserved));
     }
     step.require_shared(1)?;
     let scales = step.elements(if step.opset < 11 { 1 } else { 2 })?;

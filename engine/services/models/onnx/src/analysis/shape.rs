@@ -67,7 +67,7 @@ impl Symbols {
         let mut shape = long.to_vec();
         for (size, other) in shape.iter_mut().rev().zip(short.iter().rev()) {
             *size = match (*size, *other) {
-                (ONE, kept) | (kept, ONE) => kept,
+                (ONE, result) | (result, ONE) => result,
                 (a, b) if a.is_rows() != b.is_rows() => return None,
                 (a @ Size::Open(_), b @ Size::Open(_)) if a != b => self.open(),
                 (a, b) => a.min(b),

@@ -33,7 +33,7 @@ pub fn scaler(site: &Site) -> Built {
             _ => return malformed("`offset` and `scale` differ in length"),
         }
     }
-    let kernel = Kernel::one(DataType::F32, move |call| {
+    let kernel = Kernel::single(DataType::F32, move |call| {
         let x = call.input(0)?;
         check_columns(x, width)?;
         let mut all = floats(x.data()).into_owned();
@@ -62,7 +62,7 @@ pub fn normalizer(site: &Site) -> Built {
         Some(b"L2") => |row| row.iter().map(|x| x * x).sum::<f64>().sqrt(),
         Some(_) => return malformed("unknown `norm`"),
     };
-    Ok(Kernel::one(DataType::F32, move |call| {
+    Ok(Kernel::single(DataType::F32, move |call| {
         let x = call.input(0)?;
         let mut all = floats(x.data()).into_owned();
         for row in all.chunks_mut(super::table(x)?.1.max(1)) {
@@ -89,22 +89,22 @@ pub fn imputer(site: &Site) -> Built {
     };
     let fills = node.first_list(&[name])?;
     let fills = values::cast(&fills, datatype).or_else(|fault| malformed(fault.text()))?;
-    Ok(Kernel::one(datatype, move |call| {
+    Ok(Kernel::single(datatype, move |call| {
         let (x, width) = (call.input(0)?, fills.len());
         check_columns(x, width)?;
         let mut both = fills.clone();
         both.extend_from(x.data(), 0..x.data().len());
-        let place = |(at, key)| {
+        let offset = |(at, key)| {
             (if key == &missing {
                 at % width
             } else {
                 width + at
             }) as u32
         };
-        let places: Vec<u32> = orders(x.data()).iter().enumerate().map(place).collect();
+        let offsets: Vec<u32> = orders(x.data()).iter().enumerate().map(offset).collect();
         tensor(
             x.shape().to_vec(),
-            layout::pick(&both, &places, call.budget)?,
+            layout::pick(&both, &offsets, call.budget)?,
         )
     }))
 }
@@ -114,7 +114,7 @@ pub fn binarizer(site: &Site) -> Built {
         site.input(0, Types::Numbers)?,
         site.node.float("threshold", 0.0),
     );
-    Ok(Kernel::one(datatype, move |call| {
+    Ok(Kernel::single(datatype, move |call| {
         let x = call.input(0)?;
         let all = floats(x.data())
             .iter()
@@ -125,21 +125,21 @@ pub fn binarizer(site: &Site) -> Built {
 }
 
 /// Maps keys to their indices in a list. The first of duplicate keys wins, and NaN matches NaN.
-struct Places {
+struct KeyIndex {
     texts: BTreeMap<Vec<u8>, u32>,
     numbers: BTreeMap<i64, u32>,
     count: u32,
 }
 
-impl Places {
-    fn new(keys: &Data) -> Places {
+impl KeyIndex {
+    fn new(keys: &Data) -> KeyIndex {
         let (mut texts, mut numbers) = (BTreeMap::new(), BTreeMap::new());
         let count = keys.len() as u32;
         match keys {
             Data::Bytes(all) => texts.extend(all.iter().cloned().zip(0..count).rev()),
             _ => numbers.extend(orders(keys).iter().copied().zip(0..count).rev()),
         }
-        Places {
+        KeyIndex {
             texts,
             numbers,
             count,
@@ -148,7 +148,7 @@ impl Places {
 
     /// Returns the index of each element, or the length of the list if it is absent.
     fn find(&self, data: &Data) -> Vec<u32> {
-        let or_end = |place: Option<&u32>| place.copied().unwrap_or(self.count);
+        let or_end = |index: Option<&u32>| index.copied().unwrap_or(self.count);
         match data {
             Data::Bytes(all) => all.iter().map(|key| or_end(self.texts.get(key))).collect(),
             _ => (orders(data).iter().map(|key| or_end(self.numbers.get(key)))).collect(),
@@ -164,29 +164,29 @@ fn note_unknown(budget: &Budget, data: &Data, at: usize) {
 
 pub fn one_hot(site: &Site) -> Built {
     let datatype = site.input(0, Types::Any)?;
-    let places = Places::new(&match datatype {
+    let key_index = KeyIndex::new(&match datatype {
         DataType::Bytes => site.node.first_list(&["cats_strings"])?,
         _ => site.node.first_list(&["cats_int64s"])?,
     });
-    let (width, allows_unknown) = (places.count as usize, site.node.int("zeros") != Some(0));
-    let kernel = Kernel::one(DataType::F32, move |call| {
+    let (width, allows_unknown) = (key_index.count as usize, site.node.int("zeros") != Some(0));
+    let kernel = Kernel::single(DataType::F32, move |call| {
         let x = call.input(0)?;
         let shape = [x.shape(), &[width]].concat();
         let mut all = vec![0.0; call.budget.reserve(&shape)?];
         let found = match datatype.is_float() {
             true => {
-                let whole = |x: &f64| if x.is_nan() { i64::MIN } else { *x as i64 };
-                places.find(&Data::I64(floats(x.data()).iter().map(whole).collect()))
+                let integer = |x: &f64| if x.is_nan() { i64::MIN } else { *x as i64 };
+                key_index.find(&Data::I64(floats(x.data()).iter().map(integer).collect()))
             }
-            false => places.find(x.data()),
+            false => key_index.find(x.data()),
         };
-        for (at, (row, place)) in all.chunks_mut(width).zip(found).enumerate() {
-            match row.get_mut(place as usize) {
+        for (at, (row, index)) in all.chunks_mut(width).zip(found).enumerate() {
+            match row.get_mut(index as usize) {
                 Some(hot) => *hot = 1.0,
                 None if allows_unknown => note_unknown(call.budget, x.data(), at),
                 None => {
-                    let why = format!("unknown category `{:.100}`", x.data().show(at));
-                    return Err(Fault::Value(why));
+                    let reason = format!("unknown category `{:.100}`", x.data().show(at));
+                    return Err(Fault::Value(reason));
                 }
             }
         }
@@ -243,15 +243,15 @@ pub fn mapper(site: &Site) -> Built {
         return malformed("the keys, values and default are inconsistent");
     }
     results.extend_from(&default, 0..1);
-    let places = Places::new(&keys);
+    let key_index = KeyIndex::new(&keys);
     // With a single key, the node is an imputer's test for a missing value.
-    let lists_categories = from == DataType::Bytes && places.count > 1;
-    Ok(Kernel::one(to, move |call| {
+    let lists_categories = from == DataType::Bytes && key_index.count > 1;
+    Ok(Kernel::single(to, move |call| {
         let x = call.input(0)?;
-        let found = places.find(x.data());
+        let found = key_index.find(x.data());
         if let Some(at) = found
             .iter()
-            .position(|place| lists_categories && *place == places.count)
+            .position(|index| lists_categories && *index == key_index.count)
         {
             note_unknown(call.budget, x.data(), at);
         }
@@ -262,22 +262,22 @@ pub fn mapper(site: &Site) -> Built {
 
 pub fn extractor(site: &Site) -> Built {
     site.input(1, Types::Indexes)?;
-    let kernel = Kernel::one(site.input(0, Types::Any)?, |call| {
+    let kernel = Kernel::single(site.input(0, Types::Any)?, |call| {
         let (x, indexes) = (call.input(0)?, ints(call.input(1)?.data()));
         let (shape, width) = match x.shape() {
             [] => return Err(Fault::Shape("a scalar has no columns".into())),
             [width] => (vec![1, indexes.len()], *width),
             [rows @ .., width] => ([rows, &[indexes.len()]].concat(), *width),
         };
-        let mut places = Vec::with_capacity(call.budget.reserve(&shape)?);
+        let mut offsets = Vec::with_capacity(call.budget.reserve(&shape)?);
         if let Some(index) = indexes.iter().find(|at| !(0..width as i64).contains(at)) {
-            let why = format!("the index {index} is out of range for size {width}");
-            return Err(Fault::Value(why));
+            let reason = format!("the index {index} is out of range for size {width}");
+            return Err(Fault::Value(reason));
         }
         for first in (0..x.data().len() as u32).step_by(width.max(1)) {
-            places.extend(indexes.iter().map(|index| first + *index as u32));
+            offsets.extend(indexes.iter().map(|index| first + *index as u32));
         }
-        tensor(shape, layout::pick(x.data(), &places, call.budget)?)
+        tensor(shape, layout::pick(x.data(), &offsets, call.budget)?)
     });
     Ok(kernel.costing(site.constant(1).map_or(0, |indexes| indexes.data().len())))
 }
@@ -290,18 +290,21 @@ pub fn vectorizer(site: &Site) -> Built {
     if widths.len() != site.inputs.len() || widths.iter().any(|width| *width < 0) {
         return malformed("a width is required for each input");
     }
-    Ok(Kernel::one(DataType::F32, move |call| {
+    Ok(Kernel::single(DataType::F32, move |call| {
         let mut parts = Vec::new();
         for (x, width) in call.all()?.into_iter().zip(&widths) {
-            let (shape, given) = match x.shape() {
+            let (shape, columns) = match x.shape() {
                 [] | [_] => (vec![1, *width as usize], x.data().len()),
                 _ => (vec![x.rows(), *width as usize], x.row_len()),
             };
             // Narrower inputs are padded with zeros, and wider ones are truncated.
-            let (mut all, kept) = (vec![0.0; call.budget.reserve(&shape)?], given.min(shape[1]));
+            let (mut all, copied) = (
+                vec![0.0; call.budget.reserve(&shape)?],
+                columns.min(shape[1]),
+            );
             let rows = all.chunks_mut(shape[1].max(1));
-            for (row, x) in rows.zip(singles(x.data()).chunks(given.max(1))) {
-                row[..kept].copy_from_slice(&x[..kept]);
+            for (row, x) in rows.zip(singles(x.data()).chunks(columns.max(1))) {
+                row[..copied].copy_from_slice(&x[..copied]);
             }
             parts.push(tensor(shape, Data::F32(all))?);
             call.budget.hold(&parts[parts.len() - 1])?;
@@ -315,7 +318,7 @@ pub fn vectorizer(site: &Site) -> Built {
 pub fn zip_map(site: &Site) -> Built {
     site.input(0, Types::Floats)?;
     let classes = super::labels(site.node)?.len();
-    Ok(Kernel::one(DataType::F32, move |call| {
+    Ok(Kernel::single(DataType::F32, move |call| {
         let x = call.input(0)?;
         let shape = vec![super::rows(x, classes)?, classes];
         tensor(shape, Data::F32(singles(x.data()).into_owned()))

@@ -146,7 +146,7 @@ impl Keys {
     fn new(branches: &[Branch], input: DataType) -> Keys {
         let values = branches
             .iter()
-            .map(|one| one.value)
+            .map(|branch| branch.value)
             .filter(|value| !value.is_nan());
         if input != DataType::F64 && values.clone().all(|value| f64::from(value as f32) == value) {
             return Keys::Bits;
@@ -162,7 +162,7 @@ impl Keys {
             Keys::Bits => bits_key(value as f32),
             Keys::Ranks(_) if value.is_nan() => MISSING,
             Keys::Ranks(all) => {
-                let below = all.partition_point(|one| *one < value);
+                let below = all.partition_point(|threshold| *threshold < value);
                 2 * below as u32 + 1 + u32::from(all.get(below) == Some(&value))
             }
         }
@@ -171,18 +171,18 @@ impl Keys {
     /// Returns the first and last key of the arc that passes a test; for `Unequal`, of the arc that fails it.
     fn arc(&self, branch: &Branch) -> (u32, u32) {
         let (key, has_missing) = (self.of(branch.value), branch.takes_missing);
-        let (least, most) = if has_missing {
+        let (min, max) = if has_missing {
             (MISSING, MISSING)
         } else {
             (0, MISSING - 1)
         };
         match branch.test {
             Test::Unequal if key == MISSING => (0, 0),
-            _ if key == MISSING => (least, 0),
-            Test::AtMost => (least, key),
-            Test::Below => (least, key - 1),
-            Test::AtLeast => (key, most),
-            Test::Above => (key + 1, most),
+            _ if key == MISSING => (min, 0),
+            Test::AtMost => (min, key),
+            Test::Below => (min, key - 1),
+            Test::AtLeast => (key, max),
+            Test::Above => (key + 1, max),
             Test::Equal | Test::Unequal => (key, key),
         }
     }
@@ -248,17 +248,17 @@ impl Forest {
         draft.base.resize(targets, 0.0);
         draft.separate_missing();
         draft.votes.sort_by_key(|(leaf, _)| *leaf);
-        let start = |leaf| draft.votes.partition_point(|one| one.0 < leaf) as u32;
+        let start = |leaf| draft.votes.partition_point(|item| item.0 < leaf) as u32;
         let starts: Vec<u32> = (0..=draft.leaves as u32).map(start).collect();
         let counts = starts.windows(2).map(|pair| (pair[1] - pair[0]) as usize);
-        let mut features: Vec<u32> = draft.branches.iter().map(|one| one.feature).collect();
+        let mut features: Vec<u32> = draft.branches.iter().map(|item| item.feature).collect();
         features.sort_unstable();
         features.dedup();
         let (groups, is_double) = (groups(&draft)?, input == DataType::F64);
-        let most_votes = counts.clone().max().unwrap_or(0);
+        let max_votes = counts.clone().max().unwrap_or(0);
         let steps = groups
             .iter()
-            .map(|one| (one.depth + most_votes + 1) * GROUP);
+            .map(|item| (item.depth + max_votes + 1) * GROUP);
         let mut forest = Forest {
             nodes: Vec::new(),
             steps: steps.sum::<usize>() + features.len() + targets,
@@ -282,11 +282,11 @@ impl Forest {
 
     /// Writes the roots, and then the two children of each branch side by side. A shared child is written for each parent.
     fn lay_out(&mut self, draft: &Draft) {
-        let pairs = draft.branches.iter().flat_map(|one| match one.test {
-            Test::Unequal => [one.no, one.yes],
-            _ => [one.yes, one.no],
+        let pairs = draft.branches.iter().flat_map(|item| match item.test {
+            Test::Unequal => [item.no, item.yes],
+            _ => [item.yes, item.no],
         });
-        let node = |(child, place): (Child, u32)| match child {
+        let node = |(child, position): (Child, u32)| match child {
             Child::Leaf(leaf) => Node {
                 column: 0,
                 first: match self.is_plain {
@@ -294,7 +294,7 @@ impl Forest {
                     false => leaf,
                 },
                 span: u32::MAX,
-                next: place,
+                next: position,
             },
             Child::Branch(at) => {
                 let mut branch = draft.branches[at as usize];
@@ -303,7 +303,7 @@ impl Forest {
                 }
                 let (first, last) = self.keys.arc(&branch);
                 Node {
-                    column: self.features.partition_point(|one| *one < branch.feature) as u32,
+                    column: self.features.partition_point(|item| *item < branch.feature) as u32,
                     first,
                     span: last.wrapping_sub(first),
                     next: draft.roots.len() as u32 + 2 * at,
@@ -327,8 +327,8 @@ impl Forest {
             .last()
             .filter(|last| **last as usize >= columns)
         {
-            let why = format!("the model reads feature {last}, but a row has only {columns}");
-            return Err(Fault::Shape(why));
+            let reason = format!("the model reads feature {last}, but a row has only {columns}");
+            return Err(Fault::Shape(reason));
         }
         budget.spend(rows, self.steps)?;
         let is_sum = matches!(self.aggregate, Aggregate::Sum | Aggregate::Average);
@@ -398,23 +398,24 @@ impl Forest {
     /// Traverses a group for one row, and returns the contents of the leaves reached.
     #[inline(always)]
     fn walk(&self, group: &Group, keys: &[u32]) -> [u32; GROUP] {
-        let (nodes, mut places) = (&self.nodes[..], group.roots);
+        let (nodes, mut positions) = (&self.nodes[..], group.roots);
         let (mut left, mut levels) = (group.depth, FIRST_LEVELS);
         loop {
             for _ in 0..levels.min(left) {
-                for place in &mut places {
-                    let node = &nodes[*place as usize];
+                for position in &mut positions {
+                    let node = &nodes[*position as usize];
                     let is_off = keys[node.column as usize].wrapping_sub(node.first) > node.span;
-                    *place = node.next.wrapping_add(u32::from(is_off));
+                    *position = node.next.wrapping_add(u32::from(is_off));
                 }
             }
             (left, levels) = (left.saturating_sub(levels), LATER_LEVELS);
-            let has_ended = |all, place: &u32| all & (nodes[*place as usize].next == *place);
-            if left == 0 || places.iter().fold(true, has_ended) {
-                for place in &mut places {
-                    *place = nodes[*place as usize].first;
+            let has_ended =
+                |all, position: &u32| all & (nodes[*position as usize].next == *position);
+            if left == 0 || positions.iter().fold(true, has_ended) {
+                for position in &mut positions {
+                    *position = nodes[*position as usize].first;
                 }
-                return places;
+                return positions;
             }
         }
     }

@@ -41,7 +41,7 @@ pub fn regressor(site: &Site) -> Built {
     let (dense, transform) = (weights(site, targets)?, Transform::of(site.node)?);
     let cost = dense.cost();
     let run = move |call: &Call| transform.apply(scores(&dense, call)?, targets, DataType::F32);
-    Ok(Kernel::one(DataType::F32, run).costing(cost))
+    Ok(Kernel::single(DataType::F32, run).costing(cost))
 }
 
 pub fn classifier(site: &Site) -> Built {
@@ -50,7 +50,7 @@ pub fn classifier(site: &Site) -> Built {
     let has_one_score = count == 2 && site.node.list("intercepts")?.len() == 1;
     let dense = weights(site, if has_one_score { 1 } else { count })?;
     let cost = dense.cost() + 10 * count;
-    let kernel = Kernel::many(classes.types(), move |call| {
+    let kernel = Kernel::multi(classes.types(), move |call| {
         let scores = scores(&dense, call)?;
         if !has_one_score {
             return classes.best(scores, call.budget);

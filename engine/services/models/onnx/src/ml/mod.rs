@@ -67,12 +67,12 @@ fn table(x: &Tensor) -> Result<(usize, usize), Fault> {
     }
 }
 
-/// Returns the row count of a matrix that must have `wanted` columns.
-fn rows(x: &Tensor, wanted: usize) -> Result<usize, Fault> {
+/// Returns the row count of a matrix that must have `features` columns.
+fn rows(x: &Tensor, features: usize) -> Result<usize, Fault> {
     match table(x)? {
-        (rows, columns) if columns == wanted => Ok(rows),
+        (rows, columns) if columns == features => Ok(rows),
         (_, columns) => Err(Fault::Shape(format!(
-            "expected {wanted} columns, found {columns}"
+            "expected {features} columns, found {columns}"
         ))),
     }
 }

@@ -92,7 +92,7 @@ impl Vectors {
         let mut values = Vec::new();
         for row in floats(x.data()).chunks(self.features) {
             values.clear();
-            values.extend((self.all.chunks(self.features)).map(|one| self.compare(row, one)));
+            values.extend((self.all.chunks(self.features)).map(|vector| self.compare(row, vector)));
             visit(&values);
         }
         Ok(())
@@ -124,7 +124,7 @@ pub fn regressor(site: &Site) -> Built {
     }
     let (transform, is_one_class) = (Transform::of(node)?, node.flag("one_class"));
     let cost = vectors.cost();
-    let kernel = Kernel::one(DataType::F32, move |call| {
+    let kernel = Kernel::single(DataType::F32, move |call| {
         let mut scores = Vec::new();
         vectors.each_row(call, (count, 1), &mut |values| {
             let score = dot(values, &weights) + rho;
@@ -187,7 +187,7 @@ impl Pairwise {
             let level = dot(&p, &qp);
             if qp
                 .iter()
-                .all(|one| (one - level).abs() < 0.005 / count as f64)
+                .all(|value| (value - level).abs() < 0.005 / count as f64)
             {
                 break;
             }
@@ -234,9 +234,9 @@ pub fn classifier(site: &Site) -> Built {
     let cost = vectors.cost();
     if total == 0 {
         let rho = first_rho(node)?;
-        let kernel = Kernel::many(types, move |call| {
+        let kernel = Kernel::multi(types, move |call| {
             let mut scores = Vec::new();
-            let visit = &mut |values: &[f64]| scores.extend(values.iter().map(|one| one + rho));
+            let visit = &mut |values: &[f64]| scores.extend(values.iter().map(|value| value + rho));
             vectors.each_row(call, (count, count), visit)?;
             classes.best(scores, call.budget)
         });
@@ -260,5 +260,5 @@ pub fn classifier(site: &Site) -> Built {
         rho,
         scaling: slopes.into_iter().zip(offsets).collect(),
     };
-    Ok(Kernel::many(types, move |call| model.run(call, width)).costing(cost))
+    Ok(Kernel::multi(types, move |call| model.run(call, width)).costing(cost))
 }

@@ -47,13 +47,13 @@ fn floats(node: &Node, name: &str, count: usize) -> Result<Vec<f64>, ModelError>
 fn takes_missing(node: &Node, count: usize) -> Result<Vec<bool>, ModelError> {
     let mut all = node.ints("nodes_missing_value_tracks_true")?;
     all.resize(count, 0);
-    Ok(all.into_iter().map(|one| one != 0).collect())
+    Ok(all.into_iter().map(|value| value != 0).collect())
 }
 
-fn below(value: i64, end: usize, what: &str) -> Result<u32, ModelError> {
+fn below(value: i64, end: usize, label: &str) -> Result<u32, ModelError> {
     match u32::try_from(value) {
         Ok(value) if (value as usize) < end => Ok(value),
-        _ => malformed(format!("{what} {value} does not exist")),
+        _ => malformed(format!("{label} {value} does not exist")),
     }
 }
 
@@ -71,7 +71,7 @@ impl Ids {
     }
 
     fn find(&self, tree: i64, id: i64) -> Result<usize, ModelError> {
-        match self.0.binary_search_by_key(&(tree, id), |one| one.0) {
+        match self.0.binary_search_by_key(&(tree, id), |entry| entry.0) {
             Ok(at) => Ok(self.0[at].1),
             Err(_) => malformed(format!("tree {tree} has no node {id}")),
         }
@@ -227,7 +227,7 @@ fn scoring(site: &Site, draft: Draft, to: DataType) -> Built {
     let (targets, transform) = (targets(site.node)?, Transform::of(site.node)?);
     let forest = Forest::new(draft, targets, aggregate(site.node)?, site)?;
     let cost = forest.cost();
-    let kernel = Kernel::one(to, move |call| {
+    let kernel = Kernel::single(to, move |call| {
         transform.apply(forest.scores(call.input(0)?, call.budget)?, targets, to)
     });
     Ok(kernel.costing(cost))
@@ -252,7 +252,7 @@ pub fn classifier(site: &Site) -> Built {
     if count != 2 || aims.any(|aim| Some(aim) != first) {
         let forest = Forest::new(draft, count, Aggregate::Sum, site)?;
         let cost = forest.cost() + 10 * count;
-        let kernel = Kernel::many(types, move |call| {
+        let kernel = Kernel::multi(types, move |call| {
             classes.best(forest.scores(call.input(0)?, call.budget)?, call.budget)
         });
         return Ok(kernel.costing(cost));
@@ -275,7 +275,7 @@ pub fn classifier(site: &Site) -> Built {
     };
     let forest = Forest::new(draft, 1, Aggregate::Sum, site)?;
     let cost = forest.cost();
-    let kernel = Kernel::many(types, move |call| {
+    let kernel = Kernel::multi(types, move |call| {
         let scores = forest.scores(call.input(0)?, call.budget)?;
         let winners: Vec<u32> = scores
             .iter()

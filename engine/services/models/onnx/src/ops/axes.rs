@@ -66,7 +66,7 @@ pub fn reduce(site: &Site) -> Built {
     };
     let (axes, keeps) = (site.list("axes", 1)?, node.int("keepdims") != Some(0));
     let none_means_all = !node.flag("noop_with_empty_axes");
-    Ok(Kernel::one(datatype, move |call| {
+    Ok(Kernel::single(datatype, move |call| {
         let (x, axes) = (call.input(0)?, axes.get(call)?);
         let mut goes = layout::marked(&axes, x.shape().len())?;
         if axes.is_empty() {
@@ -106,7 +106,7 @@ pub fn arg(site: &Site) -> Built {
     // Inverting the bits of integers reverses their order.
     let flip = if node.operator == "ArgMin" { -1 } else { 0 };
     let takes_last = node.flag("select_last_index");
-    Ok(Kernel::one(DataType::I64, move |call| {
+    Ok(Kernel::single(DataType::I64, move |call| {
         let x = call.input(0)?;
         let axis = layout::axis(axis, x.shape().len())?;
         let ((outer, size, inner), keys) = (around(x.shape(), axis), orders(x.data()));
@@ -142,7 +142,7 @@ pub fn top_k(site: &Site) -> Built {
     } else {
         -1
     };
-    Ok(Kernel::many(vec![datatype, DataType::I64], move |call| {
+    Ok(Kernel::multi(vec![datatype, DataType::I64], move |call| {
         let (x, budget) = (call.input(0)?, call.budget);
         let axis = layout::axis(axis, x.shape().len())?;
         let (size, k) = (x.shape()[axis], fixed.map_or_else(|| call.int(1), Ok)?);
@@ -150,7 +150,7 @@ pub fn top_k(site: &Site) -> Built {
             .ok_or_else(|| Fault::Value(format!("cannot select the top {k} of {size} elements")))?;
         budget.spend(x.data().len(), 16)?;
         let x = swap_last(Cow::Borrowed(x), axis, budget)?;
-        let (mut places, mut indexes, mut sorted) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut offsets, mut indexes, mut sorted) = (Vec::new(), Vec::new(), Vec::new());
         for (lane, keys) in orders(x.data()).chunks(size.max(1)).enumerate() {
             sorted.clear();
             sorted.extend(keys.iter().map(|key| key ^ flip).zip(0u32..));
@@ -158,15 +158,19 @@ pub fn top_k(site: &Site) -> Built {
                 sorted.select_nth_unstable(k);
             }
             sorted[..k].sort_unstable();
-            indexes.extend(sorted[..k].iter().map(|one| i64::from(one.1)));
-            places.extend(sorted[..k].iter().map(|one| (lane * size) as u32 + one.1));
+            indexes.extend(sorted[..k].iter().map(|entry| i64::from(entry.1)));
+            offsets.extend(
+                sorted[..k]
+                    .iter()
+                    .map(|entry| (lane * size) as u32 + entry.1),
+            );
         }
         let shape = [&x.shape()[..x.shape().len() - 1], &[k]].concat();
         let finish = |data| {
             let swapped = Cow::Owned(tensor(shape.clone(), data)?);
             Ok(swap_last(swapped, axis, budget)?.into_owned())
         };
-        let best = layout::pick(x.data(), &places, budget)?;
+        let best = layout::pick(x.data(), &offsets, budget)?;
         Ok(vec![finish(best)?, finish(Data::I64(indexes))?])
     }))
 }
@@ -184,7 +188,7 @@ pub fn cumulative_sum(site: &Site) -> Built {
     site.input(1, Types::Indexes)?;
     let datatype = site.input(0, Types::Numbers)?;
     let form = ["exclusive", "reverse"].map(|name| site.node.flag(name));
-    Ok(Kernel::one(datatype, move |call| {
+    Ok(Kernel::single(datatype, move |call| {
         let x = call.input(0)?;
         let axis = layout::axis(call.int(1)?, x.shape().len())?;
         let size = x.shape()[axis].max(1);

@@ -30,7 +30,7 @@ pub fn cast(site: &Site) -> Built {
     if to == DataType::Bytes && (from.is_float() || from == DataType::U64) {
         return unsupported(&format!("a cast from {from} to string"));
     }
-    Ok(Kernel::one(to, move |call| {
+    Ok(Kernel::single(to, move |call| {
         let x = call.input(0)?;
         if to == DataType::Bytes {
             layout::pay_for_texts(x.data().len() * TEXT_OVERHEAD, call.budget)?;
@@ -110,14 +110,14 @@ fn gelu_by_tanh(x: f64, _: f64, _: f64) -> f64 {
 
 pub fn unary(site: &Site) -> Built {
     let node = site.node;
-    let whole: Option<fn(i64) -> i64> = match node.operator {
+    let integer: Option<fn(i64) -> i64> = match node.operator {
         "Abs" => Some(i64::wrapping_abs),
         "Neg" => Some(i64::wrapping_neg),
         "Sign" => Some(i64::signum),
         "Relu" => Some(|x| x.max(0)),
         _ => None,
     };
-    let datatype = site.input(0, whole.map_or(Types::Floats, |_| Types::Numbers))?;
+    let datatype = site.input(0, integer.map_or(Types::Floats, |_| Types::Numbers))?;
     let Some((mut run, [alpha, second])) = function(node.operator) else {
         return unsupported(node.operator);
     };
@@ -126,10 +126,10 @@ pub fn unary(site: &Site) -> Built {
     }
     let name = if node.has("gamma") { "gamma" } else { "beta" };
     let (alpha, second) = (node.float("alpha", alpha), node.float(name, second));
-    Ok(Kernel::one(datatype, move |call| {
+    Ok(Kernel::single(datatype, move |call| {
         let x = call.input(0)?;
         call.budget.reserve(x.shape())?;
-        let data = if let Some(run) = whole.filter(|_| !datatype.is_float()) {
+        let data = if let Some(run) = integer.filter(|_| !datatype.is_float()) {
             from_ints(datatype, ints(x.data()).iter().map(|x| run(*x)).collect())
         } else {
             let mut all = floats(x.data()).into_owned();
@@ -153,7 +153,7 @@ pub fn test(site: &Site) -> Built {
         }
     };
     site.input(0, types)?;
-    Ok(Kernel::one(DataType::Bool, move |call| {
+    Ok(Kernel::single(DataType::Bool, move |call| {
         let x = call.input(0)?;
         let test = |x: &f64| finds_nan && x.is_nan() || found.contains(&Some(*x));
         let results = floats(x.data()).iter().map(test).collect();
@@ -183,8 +183,8 @@ impl Binary {
         } else {
             let mut all = ints(&a).into_owned();
             for (a, b) in all.iter_mut().zip(&*ints(&b)) {
-                let refuse = || Fault::Value("integer division by zero".into());
-                *a = self.1(*a, *b).ok_or_else(refuse)?;
+                let error = || Fault::Value("integer division by zero".into());
+                *a = self.1(*a, *b).ok_or_else(error)?;
             }
             from_ints(datatype, all)
         };
@@ -207,7 +207,7 @@ fn power(base: i64, exponent: i64) -> Option<i64> {
 }
 
 /// Rejects the legacy broadcasting of operator sets before 7, which could align shapes at any axis.
-fn refuse_old_broadcast(site: &Site) -> Result<(), ModelError> {
+fn reject_old_broadcast(site: &Site) -> Result<(), ModelError> {
     match site.node.flag("broadcast") && site.node.has("axis") {
         true => unsupported("broadcasting along an axis"),
         false => Ok(()),
@@ -215,7 +215,7 @@ fn refuse_old_broadcast(site: &Site) -> Result<(), ModelError> {
 }
 
 pub fn arithmetic(site: &Site) -> Built {
-    refuse_old_broadcast(site)?;
+    reject_old_broadcast(site)?;
     let operator = site.node.operator;
     let datatype = match operator {
         "And" | "Or" | "Xor" => site.alike(2, BOOL)?,
@@ -248,7 +248,7 @@ pub fn arithmetic(site: &Site) -> Built {
         _ => ADD,
     };
     let is_mean = operator == "Mean";
-    Ok(Kernel::one(datatype, move |call| {
+    Ok(Kernel::single(datatype, move |call| {
         let mut result = Cow::Borrowed(call.input(0)?);
         for at in 1..call.inputs.len() {
             result = Cow::Owned(binary.apply(&result, call.input(at)?, call.budget)?);
@@ -270,7 +270,7 @@ pub fn clip(site: &Site) -> Built {
         let bound = Tensor::new(Vec::new(), Data::F64(vec![node.float(name, 0.0)]));
         bound.ok().filter(|_| node.has(name))
     });
-    Ok(Kernel::one(datatype, move |call| {
+    Ok(Kernel::single(datatype, move |call| {
         let mut result = Cow::Borrowed(call.input(0)?);
         for (at, binary) in [MAX, MIN].into_iter().enumerate() {
             if let Some(bound) = call.optional(at + 1).or(fixed[at].as_ref()) {
@@ -282,11 +282,11 @@ pub fn clip(site: &Site) -> Built {
 }
 
 pub fn compare(site: &Site) -> Built {
-    fn each<T: PartialOrd>(a: &[T], b: &[T], test: fn(Ordering) -> bool) -> Vec<bool> {
+    fn compare_elements<T: PartialOrd>(a: &[T], b: &[T], test: fn(Ordering) -> bool) -> Vec<bool> {
         let holds = |(a, b): (&T, &T)| a.partial_cmp(b).is_some_and(test);
         a.iter().zip(b).map(holds).collect()
     }
-    refuse_old_broadcast(site)?;
+    reject_old_broadcast(site)?;
     let (test, types): (fn(Ordering) -> bool, _) = match site.node.operator {
         "Less" => (Ordering::is_lt, Types::Numbers),
         "LessOrEqual" => (Ordering::is_le, Types::Numbers),
@@ -295,13 +295,13 @@ pub fn compare(site: &Site) -> Built {
         _ => (Ordering::is_eq, Types::Any),
     };
     let is_float = site.alike(2, types)?.is_float();
-    Ok(Kernel::one(DataType::Bool, move |call| {
+    Ok(Kernel::single(DataType::Bool, move |call| {
         let (a, b, budget) = (call.input(0)?, call.input(1)?, call.budget);
         let shape = broadcast(a.shape(), b.shape())?;
         let results = match (&*expand(a, &shape, budget)?, &*expand(b, &shape, budget)?) {
-            (Data::Bytes(a), Data::Bytes(b)) => each(a, b, test),
-            (a, b) if is_float => each(&floats(a), &floats(b), test),
-            (a, b) => each(&ints(a), &ints(b), test),
+            (Data::Bytes(a), Data::Bytes(b)) => compare_elements(a, b, test),
+            (a, b) if is_float => compare_elements(&floats(a), &floats(b), test),
+            (a, b) => compare_elements(&ints(a), &ints(b), test),
         };
         tensor(shape, Data::Bool(results))
     }))
@@ -310,17 +310,21 @@ pub fn compare(site: &Site) -> Built {
 pub fn choose(site: &Site) -> Built {
     site.input(0, BOOL)?;
     let datatype = site.input(2, Types::Only(site.input(1, Types::Any)?))?;
-    Ok(Kernel::one(datatype, |call| {
+    Ok(Kernel::single(datatype, |call| {
         let (test, yes, no, budget) = (call.input(0)?, call.input(1)?, call.input(2)?, call.budget);
         let shape = broadcast(test.shape(), &broadcast(yes.shape(), no.shape())?)?;
-        let mut places = layout::spread(yes.shape(), &shape, budget)?;
+        let mut offsets = layout::spread(yes.shape(), &shape, budget)?;
         let others = layout::spread(no.shape(), &shape, budget)?;
         let (test, offset) = (expand(test, &shape, budget)?, yes.data().len() as u32);
-        for ((place, other), holds) in places.iter_mut().zip(others).zip(&*ints(&test)) {
-            *place = if *holds != 0 { *place } else { offset + other };
+        for ((position, other), holds) in offsets.iter_mut().zip(others).zip(&*ints(&test)) {
+            *position = if *holds != 0 {
+                *position
+            } else {
+                offset + other
+            };
         }
         let mut both = yes.data().clone();
         both.extend_from(no.data(), 0..no.data().len());
-        tensor(shape, layout::pick(&both, &places, budget)?)
+        tensor(shape, layout::pick(&both, &offsets, budget)?)
     }))
 }

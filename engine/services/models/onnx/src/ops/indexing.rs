@@ -3,7 +3,7 @@
 use crate::{
     budget::{Budget, Fault},
     kernel::{Built, Kernel, Site, Types, malformed},
-    layout::{self, around, pick, places, strides},
+    layout::{self, around, offsets, pick, strides},
     values::tensor,
 };
 use holdfast_tensor::Tensor;
@@ -11,21 +11,21 @@ use holdfast_tensor::Tensor;
 pub fn gather(site: &Site) -> Built {
     site.input(1, Types::Indexes)?;
     let axis = site.node.int("axis").unwrap_or(0);
-    let kernel = Kernel::one(site.input(0, Types::Any)?, move |call| {
+    let kernel = Kernel::single(site.input(0, Types::Any)?, move |call| {
         let (x, indexes) = (call.input(0)?, call.ints(1)?);
         let axis = layout::axis(axis, x.shape().len())?;
         let (outer, size, inner) = around(x.shape(), axis);
         let (before, after) = (&x.shape()[..axis], &x.shape()[axis + 1..]);
         let shape = [before, call.input(1)?.shape(), after].concat();
         let count = call.budget.reserve(&shape)?;
-        let mut places = Vec::with_capacity(count);
+        let mut offsets = Vec::with_capacity(count);
         for block in 0..outer.min(count) {
             for index in indexes.iter() {
                 let first = (block * size + layout::index(*index, size)?) * inner;
-                places.extend(first as u32..(first + inner) as u32);
+                offsets.extend(first as u32..(first + inner) as u32);
             }
         }
-        tensor(shape, pick(x.data(), &places, call.budget)?)
+        tensor(shape, pick(x.data(), &offsets, call.budget)?)
     });
     Ok(kernel.costing(site.constant(0).map_or(0, Tensor::row_len)))
 }
@@ -33,21 +33,21 @@ pub fn gather(site: &Site) -> Built {
 pub fn gather_elements(site: &Site) -> Built {
     site.input(1, Types::Indexes)?;
     let axis = site.node.int("axis").unwrap_or(0);
-    Ok(Kernel::one(site.input(0, Types::Any)?, move |call| {
+    Ok(Kernel::single(site.input(0, Types::Any)?, move |call| {
         let (x, shape) = (call.input(0)?, call.input(1)?.shape());
         let axis = layout::axis(axis, x.shape().len())?;
         let fits = |at| at == axis || shape[at] <= x.shape()[at];
         if shape.len() != x.shape().len() || !(0..shape.len()).all(fits) {
-            let why = format!("indices of shape {shape:?} do not match {:?}", x.shape());
-            return Err(Fault::Shape(why));
+            let reason = format!("indices of shape {shape:?} do not match {:?}", x.shape());
+            return Err(Fault::Shape(reason));
         }
         let mut steps = strides(x.shape());
         let stride = std::mem::take(&mut steps[axis]) as usize;
-        let mut places = places(shape, &steps, 0);
-        for (place, index) in places.iter_mut().zip(call.ints(1)?.iter()) {
-            *place += (layout::index(*index, x.shape()[axis])? * stride) as u32;
+        let mut offsets = offsets(shape, &steps, 0);
+        for (offset, index) in offsets.iter_mut().zip(call.ints(1)?.iter()) {
+            *offset += (layout::index(*index, x.shape()[axis])? * stride) as u32;
         }
-        tensor(shape.to_vec(), pick(x.data(), &places, call.budget)?)
+        tensor(shape.to_vec(), pick(x.data(), &offsets, call.budget)?)
     }))
 }
 
@@ -89,23 +89,23 @@ impl View {
 
     fn copy(self, x: &Tensor, budget: &Budget) -> Result<Tensor, Fault> {
         budget.reserve(&self.shape)?;
-        let places = places(&self.shape, &self.strides, self.first);
-        tensor(self.shape, pick(x.data(), &places, budget)?)
+        let offsets = offsets(&self.shape, &self.strides, self.first);
+        tensor(self.shape, pick(x.data(), &offsets, budget)?)
     }
 }
 
 pub fn slice(site: &Site) -> Built {
     let (starts, ends) = (site.list("starts", 1)?, site.list("ends", 2)?);
     let (axes, steps) = (site.list("axes", 3)?, site.list("steps", 4)?);
-    Ok(Kernel::one(site.input(0, Types::Any)?, move |call| {
+    Ok(Kernel::single(site.input(0, Types::Any)?, move |call| {
         let (x, axes, steps) = (call.input(0)?, axes.get(call)?, steps.get(call)?);
         let (mut view, mut is_cut) = (View::of(x), vec![false; x.shape().len()]);
         for (at, (start, end)) in starts.get(call)?.iter().zip(&*ends.get(call)?).enumerate() {
             let axis = layout::axis(*axes.get(at).unwrap_or(&(at as i64)), is_cut.len())?;
             let step = *steps.get(at).unwrap_or(&1);
             if step == 0 || std::mem::replace(&mut is_cut[axis], true) {
-                let why = format!("axis {axis} has a step of zero or is specified twice");
-                return Err(Fault::Shape(why));
+                let reason = format!("axis {axis} has a step of zero or is specified twice");
+                return Err(Fault::Shape(reason));
             }
             view.narrow(axis, *start, *end, step);
         }
@@ -120,24 +120,24 @@ pub fn split(site: &Site) -> Built {
         return malformed("the node has no outputs");
     }
     let types = vec![site.input(0, Types::Any)?; parts];
-    Ok(Kernel::many(types, move |call| {
+    Ok(Kernel::multi(types, move |call| {
         let (x, sizes) = (call.input(0)?, sizes.get(call)?);
         let axis = layout::axis(axis, x.shape().len())?;
-        let whole = x.shape()[axis] as i64;
+        let total = x.shape()[axis] as i64;
         let even = x.shape()[axis].div_ceil(parts) as i64;
-        let refuse = || Fault::Value(format!("the split sizes do not add up to {whole}"));
+        let error = || Fault::Value(format!("the split sizes do not add up to {total}"));
         call.budget.spend(parts, 100)?;
         let (mut start, mut outputs) = (0, Vec::new());
         for part in 0..parts {
-            let size = sizes.get(part).copied().unwrap_or(even.min(whole - start));
-            if !(0..=whole - start).contains(&size) {
-                return Err(refuse());
+            let size = sizes.get(part).copied().unwrap_or(even.min(total - start));
+            if !(0..=total - start).contains(&size) {
+                return Err(error());
             }
             let mut view = View::of(x);
             view.narrow(axis, start, start + size, 1);
             outputs.push(view.copy(x, call.budget)?);
             start += size;
         }
-        (start == whole).then_some(outputs).ok_or_else(refuse)
+        (start == total).then_some(outputs).ok_or_else(error)
     }))
 }

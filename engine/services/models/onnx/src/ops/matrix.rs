@@ -61,19 +61,19 @@ fn multiply(
 /// Multiplies as NumPy does: vectors count as matrices, and the dimensions before the last two broadcast.
 fn product(a: &Tensor, b: &Tensor, setting: Setting, budget: &Budget) -> Result<Tensor, Fault> {
     let (left, right) = (a.shape(), b.shape());
-    let refuse = || {
+    let error = || {
         Fault::Shape(format!(
             "shapes {left:?} and {right:?} cannot be multiplied"
         ))
     };
     let (a_stack, rows, shared) = match left {
         [stack @ .., rows, shared] => (stack, Some(*rows), *shared),
-        _ => (&[][..], None, *left.first().ok_or_else(refuse)?),
+        _ => (&[][..], None, *left.first().ok_or_else(error)?),
     };
     let (b_stack, columns) = match right {
         [stack @ .., same, columns] if *same == shared => (stack, Some(*columns)),
         [same] if *same == shared => (&[][..], None),
-        _ => return Err(refuse()),
+        _ => return Err(error()),
     };
     let stack = layout::broadcast(a_stack, b_stack)?;
     let shape = [&stack, rows.as_slice(), columns.as_slice()].concat();
@@ -128,7 +128,7 @@ pub fn mat_mul(site: &Site) -> Built {
     let (datatype, setting) = (site.alike(2, Types::Numbers)?, site.setting);
     Ok(match packed(site)? {
         Some(dense) => dense_kernel(dense),
-        None => Kernel::one(datatype, move |call| {
+        None => Kernel::single(datatype, move |call| {
             product(call.input(0)?, call.input(1)?, setting, call.budget)
         }),
     })
@@ -148,7 +148,7 @@ pub fn gemm(site: &Site) -> Built {
             return Ok(dense_kernel(dense));
         }
     }
-    Ok(Kernel::one(datatype, move |call| {
+    Ok(Kernel::single(datatype, move |call| {
         let budget = call.budget;
         let matrix = |at: usize| match call.input(at)? {
             x if !is_transposed[at] => Ok(Cow::Borrowed(x)),

@@ -52,7 +52,7 @@ pub fn along_axis(site: &Site) -> Built {
     // Before operator set 13, a softmax spans its axis and all axes after it.
     let spans_rest = site.setting.opset < 13 && node.operator != "LpNormalization";
     let axis = node.int("axis").unwrap_or(if spans_rest { 1 } else { -1 });
-    Ok(Kernel::one(datatype, move |call| {
+    Ok(Kernel::single(datatype, move |call| {
         let x = call.input(0)?;
         let mut axis = layout::axis(axis, x.shape().len())?;
         let (_, mut width, inner) = around(x.shape(), axis);
@@ -82,7 +82,7 @@ pub fn batch(site: &Site) -> Built {
         site.input(0, Types::Floats)?,
         site.node.float("epsilon", 1e-5),
     );
-    Ok(Kernel::one(datatype, move |call| {
+    Ok(Kernel::single(datatype, move |call| {
         let x = call.input(0)?;
         let (_, channels, inner) = around(x.shape(), layout::axis(1, x.shape().len())?);
         let read = |at| match floats(call.input(at)?.data()) {
@@ -110,7 +110,7 @@ pub fn layer(site: &Site) -> Built {
     // The optional outputs are each lane's mean and inverse standard deviation.
     let statistics = node.outputs.len().clamp(1, 3) - 1;
     let types = [vec![datatype], vec![DataType::F32; statistics]].concat();
-    Ok(Kernel::many(types, move |call| {
+    Ok(Kernel::multi(types, move |call| {
         let x = call.input(0)?;
         let axis = layout::axis(axis, x.shape().len())?;
         let (_, size, inner) = around(x.shape(), axis);

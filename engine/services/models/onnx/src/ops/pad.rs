@@ -34,7 +34,7 @@ pub fn pad(site: &Site) -> Built {
         true => from_floats(datatype, vec![node.float("value", 0.0)]),
         false => Data::zeros(datatype, 1),
     };
-    Ok(Kernel::one(datatype, move |call| {
+    Ok(Kernel::single(datatype, move |call| {
         let (x, pads, axes) = (call.input(0)?, pads.get(call)?, axes.get(call)?);
         let rank = x.shape().len();
         let count = if axes.is_empty() { rank } else { axes.len() };
@@ -54,9 +54,9 @@ pub fn pad(site: &Site) -> Built {
             margins[axis] = (pads[at], pads[count + at]);
         }
         let size = |(size, (before, after)): (&usize, &(i64, i64))| {
-            let kept = *size as i64 + before.min(&0) + after.min(&0);
+            let retained = *size as i64 + before.min(&0) + after.min(&0);
             let padded = usize::try_from(*size as i64 + before + after).ok();
-            let padded = padded.filter(|padded| is_constant || kept > 0 || *padded == 0);
+            let padded = padded.filter(|padded| is_constant || retained > 0 || *padded == 0);
             padded.ok_or_else(|| Fault::Value("the pads remove too many elements".into()))
         };
         let shape: Vec<usize> = x
@@ -69,24 +69,24 @@ pub fn pad(site: &Site) -> Built {
             return tensor(shape, Data::zeros(datatype, 0));
         }
 
-        let mut places = vec![Some(0)];
+        let mut offsets = vec![Some(0)];
         for (&size, &(before, after)) in x.shape().iter().zip(&margins) {
             // Negative pads crop the axis before it is extended.
             let (size, first) = (size as i64, (-before).max(0));
-            let kept = size - first + after.min(0);
+            let retained = size - first + after.min(0);
             let position = |at: i64| {
                 let at = at - before.max(0);
-                let at = if (0..kept).contains(&at) {
+                let at = if (0..retained).contains(&at) {
                     at
                 } else {
-                    source(at, kept)?
+                    source(at, retained)?
                 };
                 Some(first + at)
             };
             let row = |outer: Option<i64>| {
                 (0..size + before + after).map(move |at| Some(outer? * size + position(at)?))
             };
-            places = places.into_iter().flat_map(row).collect();
+            offsets = offsets.into_iter().flat_map(row).collect();
         }
         let fill = call
             .optional(2)
@@ -94,8 +94,8 @@ pub fn pad(site: &Site) -> Built {
             .filter(|value| !value.is_empty());
         let mut all = x.data().clone();
         all.extend_from(fill.unwrap_or(&default), 0..1);
-        let place = |place: Option<i64>| place.map_or(x.data().len() as u32, |at| at as u32);
-        let places: Vec<u32> = places.into_iter().map(place).collect();
-        tensor(shape, pick(&all, &places, call.budget)?)
+        let offset = |offset: Option<i64>| offset.map_or(x.data().len() as u32, |at| at as u32);
+        let offsets: Vec<u32> = offsets.into_iter().map(offset).collect();
+        tensor(shape, pick(&all, &offsets, call.budget)?)
     }))
 }

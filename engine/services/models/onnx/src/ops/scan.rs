@@ -19,7 +19,7 @@ pub fn scan(site: &Site) -> Built {
         if node
             .ints(&format!("scan_{form}"))?
             .iter()
-            .any(|one| *one != 0)
+            .any(|value| *value != 0)
         {
             return unsupported(&format!("`scan_{form}`"));
         }
@@ -40,7 +40,7 @@ pub fn scan(site: &Site) -> Built {
         return malformed("the body does not match the inputs");
     }
     let cost = (plan.cost).saturating_mul(site.constant(states).map_or(1, Tensor::rows));
-    Ok(Kernel::many(types, move |call| run(&plan, states, call)).costing(cost))
+    Ok(Kernel::multi(types, move |call| run(&plan, states, call)).costing(cost))
 }
 
 fn run(body: &Plan, states: usize, call: &Call) -> Result<Vec<Tensor>, Fault> {
@@ -48,8 +48,8 @@ fn run(body: &Plan, states: usize, call: &Call) -> Result<Vec<Tensor>, Fault> {
     let (first, scanned) = inputs.split_at(states);
     let turns = scanned[0].rows();
     if turns == 0 || scanned.iter().any(|x| x.shape().first() != Some(&turns)) {
-        let why = "the scanned inputs must have the same number of rows, and at least one";
-        return Err(Fault::Value(why.into()));
+        let reason = "the scanned inputs must have the same number of rows, and at least one";
+        return Err(Fault::Value(reason.into()));
     }
     let mut values: Vec<Tensor> = first.iter().map(|state| (*state).clone()).collect();
     // For each scan output, the shape of one iteration's result and the elements of all iterations.
@@ -62,7 +62,9 @@ fn run(body: &Plan, states: usize, call: &Call) -> Result<Vec<Tensor>, Fault> {
         }
         values = body.run(&values, budget)?;
         budget.spend(values.len(), 100)?;
-        values[..states].iter().for_each(|one| budget.release(one));
+        values[..states]
+            .iter()
+            .for_each(|state| budget.release(state));
         for (at, result) in values.drain(states..).enumerate() {
             match stacks.get_mut(at) {
                 None => stacks.push(result.into_parts()),

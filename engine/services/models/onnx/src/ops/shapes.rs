@@ -38,18 +38,18 @@ pub fn constant(site: &Site) -> Built {
     };
     let datatype = data.datatype();
     let run = move |_: &Call| tensor(shape.clone(), data.clone());
-    Ok(Kernel::one(datatype, run))
+    Ok(Kernel::single(datatype, run))
 }
 
 /// Rejects a list that is too long to be a shape or a set of axes.
 fn short(list: &[i64]) -> Result<&[i64], Fault> {
-    let refuse = || Fault::Value(format!("a tensor has more than {MAX_RANK} dimensions"));
-    (list.len() <= MAX_RANK).then_some(list).ok_or_else(refuse)
+    let error = || Fault::Value(format!("a tensor has more than {MAX_RANK} dimensions"));
+    (list.len() <= MAX_RANK).then_some(list).ok_or_else(error)
 }
 
 fn sizes(list: &[i64]) -> Result<Vec<usize>, Fault> {
-    let refuse = |_| Fault::Value(format!("{list:?} is not a valid shape"));
-    let size = |size: &i64| usize::try_from(*size).map_err(refuse);
+    let error = |_| Fault::Value(format!("{list:?} is not a valid shape"));
+    let size = |size: &i64| usize::try_from(*size).map_err(error);
     short(list)?.iter().map(size).collect()
 }
 
@@ -60,10 +60,10 @@ pub fn constant_of_shape(site: &Site) -> Built {
     if value.len() != 1 {
         return malformed("`value` must have one element");
     }
-    Ok(Kernel::one(value.datatype(), move |call| {
+    Ok(Kernel::single(value.datatype(), move |call| {
         let shape = sizes(&call.ints(0)?)?;
-        let places = vec![0; call.budget.reserve(&shape)?];
-        tensor(shape, layout::pick(&value, &places, call.budget)?)
+        let offsets = vec![0; call.budget.reserve(&shape)?];
+        tensor(shape, layout::pick(&value, &offsets, call.budget)?)
     }))
 }
 
@@ -71,11 +71,13 @@ pub fn shape(site: &Site) -> Built {
     site.input(0, Types::Any)?;
     let start = site.node.int("start").unwrap_or(0);
     let end = site.node.int("end").unwrap_or(i64::MAX);
-    Ok(Kernel::one(DataType::I64, move |call| {
+    Ok(Kernel::single(DataType::I64, move |call| {
         let shape = call.input(0)?.shape();
         let rank = shape.len() as i64;
-        let place = |at: i64| (if at < 0 { at + rank } else { at }).clamp(0, rank) as usize;
-        let part = shape.get(place(start)..place(end)).unwrap_or_default();
+        let position = |at: i64| (if at < 0 { at + rank } else { at }).clamp(0, rank) as usize;
+        let part = shape
+            .get(position(start)..position(end))
+            .unwrap_or_default();
         let sizes = part.iter().map(|size| *size as i64).collect();
         tensor(vec![part.len()], Data::I64(sizes))
     }))
@@ -83,36 +85,36 @@ pub fn shape(site: &Site) -> Built {
 
 pub fn size(site: &Site) -> Built {
     site.input(0, Types::Any)?;
-    Ok(Kernel::one(DataType::I64, |call| {
+    Ok(Kernel::single(DataType::I64, |call| {
         let count = call.input(0)?.data().len() as i64;
         tensor(Vec::new(), Data::I64(vec![count]))
     }))
 }
 
 pub fn reshape(site: &Site) -> Built {
-    let (wanted, keeps_zero) = (site.list("shape", 1)?, site.node.flag("allowzero"));
-    Ok(Kernel::one(site.input(0, Types::Any)?, move |call| {
-        let (x, wanted) = (call.input(0)?, wanted.get(call)?);
-        let refuse = || Fault::Shape(format!("cannot reshape {:?} to {wanted:?}", x.shape()));
-        let (mut shape, mut open) = (Vec::with_capacity(short(&wanted)?.len()), None);
-        for (at, &size) in wanted.iter().enumerate() {
+    let (requested, keeps_zero) = (site.list("shape", 1)?, site.node.flag("allowzero"));
+    Ok(Kernel::single(site.input(0, Types::Any)?, move |call| {
+        let (x, requested) = (call.input(0)?, requested.get(call)?);
+        let error = || Fault::Shape(format!("cannot reshape {:?} to {requested:?}", x.shape()));
+        let (mut shape, mut open) = (Vec::with_capacity(short(&requested)?.len()), None);
+        for (at, &size) in requested.iter().enumerate() {
             shape.push(match size {
                 -1 if open.replace(at).is_none() => 1,
-                0 if !keeps_zero => *x.shape().get(at).ok_or_else(refuse)?,
-                _ => usize::try_from(size).map_err(|_| refuse())?,
+                0 if !keeps_zero => *x.shape().get(at).ok_or_else(error)?,
+                _ => usize::try_from(size).map_err(|_| error())?,
             });
         }
         if let Some(at) = open {
             let size = x.data().len().checked_div(budget::count(&shape)?);
-            shape[at] = size.ok_or_else(refuse)?;
+            shape[at] = size.ok_or_else(error)?;
         }
-        Tensor::new(shape, x.data().clone()).map_err(|_| refuse())
+        Tensor::new(shape, x.data().clone()).map_err(|_| error())
     }))
 }
 
 pub fn flatten(site: &Site) -> Built {
     let axis = site.node.int("axis").unwrap_or(1);
-    Ok(Kernel::one(site.input(0, Types::Any)?, move |call| {
+    Ok(Kernel::single(site.input(0, Types::Any)?, move |call| {
         let x = call.input(0)?;
         let rank = x.shape().len();
         let axis = layout::axis(axis, rank + usize::from(axis >= 0))?;
@@ -124,20 +126,20 @@ pub fn flatten(site: &Site) -> Built {
 
 pub fn squeeze(site: &Site) -> Built {
     let axes = site.list("axes", 1)?;
-    Ok(Kernel::one(site.input(0, Types::Any)?, move |call| {
+    Ok(Kernel::single(site.input(0, Types::Any)?, move |call| {
         let (x, axes) = (call.input(0)?, axes.get(call)?);
         let sizes = x
             .shape()
             .iter()
             .zip(layout::marked(&axes, x.shape().len())?);
-        let kept = sizes.filter(|&(size, goes)| !(goes || axes.is_empty() && *size == 1));
-        tensor(kept.map(|(size, _)| *size).collect(), x.data().clone())
+        let retained = sizes.filter(|&(size, goes)| !(goes || axes.is_empty() && *size == 1));
+        tensor(retained.map(|(size, _)| *size).collect(), x.data().clone())
     }))
 }
 
 pub fn unsqueeze(site: &Site) -> Built {
     let axes = site.list("axes", 1)?;
-    Ok(Kernel::one(site.input(0, Types::Any)?, move |call| {
+    Ok(Kernel::single(site.input(0, Types::Any)?, move |call| {
         let (x, axes) = (call.input(0)?, axes.get(call)?);
         let marks = layout::marked(&axes, x.shape().len() + short(&axes)?.len())?;
         let mut old = x.shape().iter().copied();
@@ -150,7 +152,7 @@ pub fn unsqueeze(site: &Site) -> Built {
 
 pub fn expand(site: &Site) -> Built {
     site.input(1, Types::Indexes)?;
-    Ok(Kernel::one(site.input(0, Types::Any)?, |call| {
+    Ok(Kernel::single(site.input(0, Types::Any)?, |call| {
         let x = call.input(0)?;
         let shape = layout::broadcast(x.shape(), &sizes(&call.ints(1)?)?)?;
         let data = layout::expand(x, &shape, call.budget)?.into_owned();
@@ -165,7 +167,7 @@ pub fn transpose(site: &Site) -> Built {
     if !sorted.into_iter().eq(0..order.len() as i64) {
         return malformed("`perm` must list each axis exactly once");
     }
-    Ok(Kernel::one(site.input(0, Types::Any)?, move |call| {
+    Ok(Kernel::single(site.input(0, Types::Any)?, move |call| {
         let x = call.input(0)?;
         let rank = x.shape().len();
         let order: Vec<usize> = match order.len() {
@@ -183,7 +185,7 @@ pub fn transpose(site: &Site) -> Built {
 
 pub fn concat(site: &Site) -> Built {
     let axis = site.node.int("axis").unwrap_or(1);
-    Ok(Kernel::one(site.alike(1, Types::Any)?, move |call| {
+    Ok(Kernel::single(site.alike(1, Types::Any)?, move |call| {
         layout::concat(&call.all()?, axis, call.budget)
     }))
 }

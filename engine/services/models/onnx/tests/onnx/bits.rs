@@ -22,7 +22,7 @@ fn raw(outputs: &[Tensor]) -> Vec<u8> {
     let mut raw = Vec::new();
     outputs
         .iter()
-        .for_each(|one| one.data().write_raw(&mut raw));
+        .for_each(|output| output.data().write_raw(&mut raw));
     raw
 }
 
@@ -30,15 +30,15 @@ fn raw(outputs: &[Tensor]) -> Vec<u8> {
 fn hash(cases: &[Case]) -> u64 {
     let mut all = Vec::new();
     for case in cases {
-        let alone = raw(&run(case, None, 1));
+        let single_threaded = raw(&run(case, None, 1));
         for batch in [2, 7, 32, 141] {
             assert!(
-                raw(&run(case, None, batch)) == alone,
+                raw(&run(case, None, batch)) == single_threaded,
                 "{} by {batch}",
                 case.name
             );
         }
-        all.extend(alone);
+        all.extend(single_threaded);
     }
     let mix = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
     all.into_iter().fold(0xcbf2_9ce4_8422_2325, mix)

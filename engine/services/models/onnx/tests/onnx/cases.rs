@@ -47,21 +47,21 @@ pub fn tensor(json: &Value, labels: &[String]) -> Tensor {
     }
     let all = json["data"].as_array().unwrap().iter();
     let data = match DataType::named(json["datatype"].as_str().unwrap()).unwrap() {
-        DataType::F32 => Data::F32(all.map(|one| number(one) as f32).collect()),
+        DataType::F32 => Data::F32(all.map(|value| number(value) as f32).collect()),
         DataType::F64 => Data::F64(all.map(number).collect()),
-        DataType::I64 => Data::I64(all.map(|one| one.as_i64().unwrap()).collect()),
-        DataType::I32 => Data::I32(all.map(|one| number(one) as i32).collect()),
-        DataType::Bool => Data::Bool(all.map(|one| one.as_bool().unwrap()).collect()),
-        DataType::Bytes => Data::Bytes(all.map(|one| one.as_str().unwrap().into()).collect()),
+        DataType::I64 => Data::I64(all.map(|value| value.as_i64().unwrap()).collect()),
+        DataType::I32 => Data::I32(all.map(|value| number(value) as i32).collect()),
+        DataType::Bool => Data::Bool(all.map(|value| value.as_bool().unwrap()).collect()),
+        DataType::Bytes => Data::Bytes(all.map(|value| value.as_str().unwrap().into()).collect()),
         other => panic!("no fixture has the type {other}"),
     };
     Tensor::new(serde_json::from_value(json["shape"].clone()).unwrap(), data).unwrap()
 }
 
 /// Reads the cases of a folder, in the order of their names.
-pub fn read(folder: &Path) -> Vec<Case> {
+pub fn read(directory: &Path) -> Vec<Case> {
     let mut cases = Vec::new();
-    for entry in fs::read_dir(folder).unwrap() {
+    for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_stem().unwrap().to_str().unwrap().to_owned();
         if path.extension().is_none_or(|ending| ending != "onnx") || FOREIGN.contains(&&*name) {
@@ -69,7 +69,7 @@ pub fn read(folder: &Path) -> Vec<Case> {
         }
         let json = fs::read(path.with_extension("json")).unwrap();
         let json: Value = serde_json::from_slice(&json).unwrap();
-        let named = |one: &Value| (one["name"].as_str().unwrap().to_owned(), tensor(one, &[]));
+        let named = |item: &Value| (item["name"].as_str().unwrap().to_owned(), tensor(item, &[]));
         cases.push(Case {
             name,
             file: fs::read(path).unwrap(),
@@ -93,5 +93,5 @@ pub fn own() -> Vec<Case> {
 
 /// The models of the public data; none where it is absent.
 pub fn public() -> Vec<Case> {
-    holdfast_fixtures::public("models").map_or_else(Vec::new, |folder| read(&folder))
+    holdfast_fixtures::public("models").map_or_else(Vec::new, |directory| read(&directory))
 }

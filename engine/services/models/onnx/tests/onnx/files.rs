@@ -10,10 +10,10 @@ fn error_of(file: &[u8]) -> ModelError {
 
 #[test]
 fn other_files_are_named() {
-    let whole = cases::named("xgb_binary").file;
-    for (file, told) in [
+    let complete = cases::named("xgb_binary").file;
+    for (file, expected) in [
         (&b""[..], "empty"),
-        (&whole[..whole.len() / 2], "truncated"),
+        (&complete[..complete.len() / 2], "truncated"),
         (b"\x80\x04\x95\x10\x02sklearn", "pickle"),
         (b"PK\x03\x04....archive/data.pkl", "PyTorch zip file"),
         (b"PK\x03\x04....model.weights.h5", "Keras zip file"),
@@ -24,16 +24,16 @@ fn other_files_are_named() {
         (b"version https://git-lfs.github.com/spec/v1\n", "Git LFS"),
         (b"a,b\n1,2\n", "not an ONNX model"),
     ] {
-        let Err(ModelError::Malformed(why)) = describe(file) else {
-            panic!("{told} is not refused as malformed");
+        let Err(ModelError::Malformed(reason)) = describe(file) else {
+            panic!("{expected} is not refused as malformed");
         };
         assert!(
-            why.contains(told) && why.contains("converted to ONNX"),
-            "{why}"
+            reason.contains(expected) && reason.contains("converted to ONNX"),
+            "{reason}"
         );
-        assert_eq!(error_of(file), ModelError::Malformed(why));
+        assert_eq!(error_of(file), ModelError::Malformed(reason));
     }
-    assert!((0..whole.len()).all(|end| describe(&whole[..end]).is_err()));
+    assert!((0..complete.len()).all(|end| describe(&complete[..end]).is_err()));
 }
 
 #[test]
@@ -48,12 +48,21 @@ fn a_model_that_cannot_run_is_described() {
         bytes(2, "pen"),
         bytes(14, [bytes(1, "owner"), bytes(2, "Ada")].concat()),
     ];
-    let said = describe(&file.concat()).unwrap();
-    assert_eq!((&*said.producer, &*said.metadata["owner"]), ("pen", "Ada"));
-    assert_eq!(said.signature.inputs.len(), 1);
-    assert_eq!(said.signature.inputs[0].to_string(), "`x` FP32 [-1, 2]");
-    assert_eq!(said.operators[1], ("ai.onnx.ml.CastMap".into(), "0".into()));
-    let (operator, node) = said.operators[0].clone();
+    let description = describe(&file.concat()).unwrap();
+    assert_eq!(
+        (&*description.producer, &*description.metadata["owner"]),
+        ("pen", "Ada")
+    );
+    assert_eq!(description.signature.inputs.len(), 1);
+    assert_eq!(
+        description.signature.inputs[0].to_string(),
+        "`x` FP32 [-1, 2]"
+    );
+    assert_eq!(
+        description.operators[1],
+        ("ai.onnx.ml.CastMap".into(), "0".into())
+    );
+    let (operator, node) = description.operators[0].clone();
     assert_eq!((&*operator, &*node), ("If", "`choice`"));
     assert_eq!(
         error_of(&file.concat()),
@@ -63,11 +72,11 @@ fn a_model_that_cannot_run_is_described() {
 
 #[test]
 fn deep_networks_are_left_to_another_runtime() {
-    let Some(folder) = holdfast_fixtures::public("models") else {
+    let Some(directory) = holdfast_fixtures::public("models") else {
         return;
     };
     for name in cases::FOREIGN {
-        let file = std::fs::read(folder.join(format!("{name}.onnx"))).unwrap();
+        let file = std::fs::read(directory.join(format!("{name}.onnx"))).unwrap();
         let ModelError::Operator { operator, node } = error_of(&file) else {
             panic!("{name} is not refused for an operator");
         };
@@ -91,8 +100,8 @@ fn signatures_follow_the_operators() {
     assert_eq!(outputs[1].labels, ["low", "mid", "top"]);
 
     let zip = node("ml.ZipMap x > z", &[ints("classlabels_int64s", &[7, 3])]);
-    let said = describe(&model(&[zip, node("Identity z > y", &[])])).unwrap();
-    assert_eq!(said.signature.outputs[0].labels, ["7", "3"]);
+    let description = describe(&model(&[zip, node("Identity z > y", &[])])).unwrap();
+    assert_eq!(description.signature.outputs[0].labels, ["7", "3"]);
 
     let loaded = Exact::default()
         .load(&model(&[node("Concat x x > y", &[])]))
@@ -119,10 +128,10 @@ fn tree(yes: [i64; 2], feature: i64) -> Vec<u8> {
 }
 
 #[test]
-fn what_cannot_run_is_refused_at_load() {
+fn what_cannot_run_is_rejected_at_load() {
     let nest = |inner, _| node("Scan x > y", &[attribute("body", bytes(6, inner))]);
     let fill = |size| vec![list("s", &[size, size]), node("ConstantOfShape s > y", &[])];
-    for (parts, told) in [
+    for (parts, expected) in [
         (vec![tree([1, 0], 0)], "a tree has a cycle"),
         (vec![tree([1, 9], 0)], "tree 0 has no node 9"),
         (vec![tree([1, 2], 2)], "the model reads feature 2"),
@@ -141,15 +150,15 @@ fn what_cannot_run_is_refused_at_load() {
             "in one file",
         ),
     ] {
-        let why = error_of(&model(&parts)).to_string();
-        assert!(why.contains(told), "{why}");
+        let reason = error_of(&model(&parts)).to_string();
+        assert!(reason.contains(expected), "{reason}");
     }
 }
 
 #[test]
 fn wrong_elements_fail_a_run() {
     let cast = node("Cast x > i", &[attribute("to", int(3, 7))]);
-    for (last, element, told) in [
+    for (last, element, expected) in [
         (
             "Gather k i > y",
             2.0,
@@ -161,12 +170,12 @@ fn wrong_elements_fail_a_run() {
     ] {
         let file = model(&[list("k", &[5, 6]), cast.clone(), node(last, &[])]);
         let x = Tensor::new(vec![1, 2], Data::F32(vec![element; 2])).unwrap();
-        let why = Exact::default()
+        let reason = Exact::default()
             .load(&file)
             .unwrap()
             .run(&[x])
             .unwrap_err()
             .0;
-        assert!(why.contains(told), "{why}");
+        assert!(reason.contains(expected), "{reason}");
     }
 }

@@ -3,7 +3,7 @@
 
 mod bits;
 mod cases;
-mod damage;
+mod corruption;
 mod files;
 mod references;
 mod rows;

@@ -51,7 +51,7 @@ fn converted_models_give_their_references() {
 #[test]
 #[ignore = "needs the folder that `make_models.py --all` writes, named by HOLDFAST_MODELS"]
 fn further_models_give_their_references() {
-    let folder = std::env::var("HOLDFAST_MODELS").unwrap();
+    let directory = std::env::var("HOLDFAST_MODELS").unwrap();
     let known = [
         // onnxruntime answers 0 and 1 instead of the model's labels.
         "cat_odd_labels",
@@ -63,7 +63,7 @@ fn further_models_give_their_references() {
         // Only a run shows that the declared shape of the label is wrong.
         "one_vs_one",
     ];
-    let mut cases = cases::read(folder.as_ref());
+    let mut cases = cases::read(directory.as_ref());
     cases.retain(|case| !known.iter().any(|name| case.name.starts_with(name)));
     check_all(&cases);
 }

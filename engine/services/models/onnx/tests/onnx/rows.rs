@@ -135,14 +135,14 @@ fn a_proven_graph_gives_each_row_its_own_result() {
             Data::F32((0..2 * rows).map(|_| rng.random()).collect()),
         )
         .unwrap();
-        let alone =
+        let separate =
             (0..rows).map(|row| Some(model.run(&[batch.slice(row..row + 1)]).ok()?.remove(0)));
-        if let (Some(alone), Ok(together)) = (
-            alone.collect::<Option<Vec<_>>>(),
+        if let (Some(separate), Ok(together)) = (
+            separate.collect::<Option<Vec<_>>>(),
             model.run(std::slice::from_ref(&batch)),
         ) {
             assert!(
-                together[0].is_identical(&Tensor::join(&alone).unwrap()),
+                together[0].is_identical(&Tensor::join(&separate).unwrap()),
                 "graph {seed}"
             );
             proven += 1;

@@ -25,11 +25,11 @@ pub fn attribute(name: &str, value: Vec<u8>) -> Vec<u8> {
 }
 
 pub fn ints(name: &str, all: &[i64]) -> Vec<u8> {
-    attribute(name, all.iter().flat_map(|one| int(8, *one)).collect())
+    attribute(name, all.iter().flat_map(|value| int(8, *value)).collect())
 }
 
 pub fn floats(name: &str, all: &[f32]) -> Vec<u8> {
-    let raw: Vec<u8> = all.iter().flat_map(|one| one.to_le_bytes()).collect();
+    let raw: Vec<u8> = all.iter().flat_map(|value| value.to_le_bytes()).collect();
     attribute(name, bytes(7, raw))
 }
 
@@ -52,7 +52,7 @@ pub fn node(line: &str, attributes: &[Vec<u8>]) -> Vec<u8> {
 
 /// An initializer that is a list of integers.
 pub fn list(name: &str, all: &[i64]) -> Vec<u8> {
-    let data = all.iter().flat_map(|one| int(7, *one)).collect();
+    let data = all.iter().flat_map(|value| int(7, *value)).collect();
     bytes(
         5,
         [int(1, all.len() as i64), int(2, 7), bytes(8, name), data].concat(),

@@ -50,7 +50,7 @@ fn parquet_lists_are_read() {
     let mut case = Case::bare(file);
     case.job.columns = names(&["fixed"]);
     assert_eq!(case.values(&pair()), "1,1 2,2 3,3");
-    Case::bare(&file[..file.len() / 2]).refuses(&pair(), &["rows: cannot read the file"]);
+    Case::bare(&file[..file.len() / 2]).assert_rejected(&pair(), &["rows: cannot read the file"]);
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn files_without_rows_give_a_clear_result() {
     assert_eq!(again.text(&pair()), header);
     for empty in ["", "\n\n"] {
         let case = Case::bare(empty);
-        case.refuses(&pair(), &["the file is empty"]);
+        case.assert_rejected(&pair(), &["the file is empty"]);
         assert_eq!(case.files(), ["rows"]);
     }
 }
@@ -98,5 +98,5 @@ fn the_default_output_has_the_format_of_the_input() {
     ] {
         assert_eq!(Job::default_output(Path::new(input)), Path::new(output));
     }
-    Case::new("1,2\n", "out.xlsx").refuses(&pair(), &["must end in .csv"]);
+    Case::new("1,2\n", "out.xlsx").assert_rejected(&pair(), &["must end in .csv"]);
 }

@@ -65,7 +65,7 @@ fn a_number_with_two_meanings_needs_a_proof() {
         Case::bare("a;b\n1.234;2\n3;0.5\n").values(&pair()),
         "1.234,2 3,0.5"
     );
-    Case::bare("a;b\n1.234;2\n").refuses(&pair(), &["may mean 1.234 or 1234"]);
+    Case::bare("a;b\n1.234;2\n").assert_rejected(&pair(), &["may mean 1.234 or 1234"]);
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn texts_and_long_integers_arrive_unchanged() {
 fn a_first_line_of_text_is_not_dropped_silently() {
     let model = echo(vec![spec("text", DataType::Bytes, &[-1])]);
     let mut case = Case::bare("good\nbad\n");
-    case.refuses(&model, &["--columns column_1"]);
+    case.assert_rejected(&model, &["--columns column_1"]);
     case.job.columns = names(&["column_1"]);
     assert_eq!(case.values(&model), "good bad");
 }
@@ -105,23 +105,23 @@ fn a_first_line_of_text_is_not_dropped_silently() {
 fn columns_are_chosen_by_option_or_by_the_models_names() {
     let (rows, mut model) = ("id,B,a\n7,2,1\n", pair());
     let mut case = Case::bare(rows);
-    case.refuses(
+    case.assert_rejected(
         &model,
         &["takes 2 columns", "3 columns (id, B, a)", "--columns a,b,c"],
     );
     case.job.columns = names(&["a"]);
-    case.refuses(&model, &["--columns lists 1", "takes 2 columns"]);
+    case.assert_rejected(&model, &["--columns lists 1", "takes 2 columns"]);
     case.job.columns = names(&["a", "c"]);
-    case.refuses(&model, &["`c`", "(id, B, a)"]);
+    case.assert_rejected(&model, &["`c`", "(id, B, a)"]);
     assert_eq!(case.files(), ["rows"]);
     model.columns = names(&["a", "b"]);
     case.job.columns = names(&["id", "a"]);
     assert_eq!(case.values(&model), "7,1");
     assert_eq!(Case::bare(rows).values(&model), "1,2");
     assert_eq!(Case::bare("5,6\n").values(&model), "5,6");
-    Case::bare("id,a\n7,1\n").refuses(&model, &["lacks the features b"]);
-    Case::bare("c,d\n7,1\n").refuses(&model, &["lacks the features a, b"]);
-    Case::bare("a,a,b\n1,2,3\n").refuses(&model, &["2 columns are named `a`"]);
+    Case::bare("id,a\n7,1\n").assert_rejected(&model, &["lacks the features b"]);
+    Case::bare("c,d\n7,1\n").assert_rejected(&model, &["lacks the features a, b"]);
+    Case::bare("a,a,b\n1,2,3\n").assert_rejected(&model, &["2 columns are named `a`"]);
 }
 
 #[test]
@@ -139,9 +139,10 @@ fn inputs_keep_their_own_columns_as_converters_have_renamed_them() {
 }
 
 #[test]
-fn rows_without_meaning_are_told() {
-    Case::bare("a,b\n1,#DIV/0!\n").refuses(&pair(), &["row 1", "spreadsheet formula error"]);
-    Case::bare("a,b\n,\n3,4\n").refuses(&pair(), &["row 1", "the row is empty"]);
+fn rows_without_meaning_are_reported() {
+    Case::bare("a,b\n1,#DIV/0!\n")
+        .assert_rejected(&pair(), &["row 1", "spreadsheet formula error"]);
+    Case::bare("a,b\n,\n3,4\n").assert_rejected(&pair(), &["row 1", "the row is empty"]);
     let done = Case::bare("a,b\n1,\nNA,NA\n3,4\n").run(&pair()).unwrap();
     assert_eq!((done.nan_rows, done.features), (2, names(&["a", "b"])));
     let triple = echo(vec![spec("x", DataType::F32, &[-1, 3])]);
@@ -152,7 +153,7 @@ fn rows_without_meaning_are_told() {
 fn a_bad_row_stops_the_job_or_gets_its_reason() {
     let model = echo(vec![spec("n", DataType::U8, &[-1])]);
     let mut case = Case::new("id,n\na,1\nb,2\nc,\nd,2.5\ne,300\nf,6\ng,7,8\n", "out.csv");
-    case.refuses(
+    case.assert_rejected(
         &model,
         &[
             "rows: row 3 (line 4), column `n`: the value is missing",
@@ -191,7 +192,7 @@ fn a_bad_row_stops_the_job_or_gets_its_reason() {
         "[1,\"\"é]",
         "[1e40,1]",
     ] {
-        Case::bare(format!("x\n\"[1,2]\"\n\"{list}\"\n")).refuses(&pair(), &["row 2"]);
+        Case::bare(format!("x\n\"[1,2]\"\n\"{list}\"\n")).assert_rejected(&pair(), &["row 2"]);
     }
 }
 
@@ -217,11 +218,11 @@ fn calls_respect_the_model_and_the_size_limit() {
     case.job.rows = 100;
     assert_eq!(shapes(case, spec("x", DataType::Bytes, &[-1])), [[3], [2]]);
     let fixed = echo(vec![spec("x", DataType::F32, &[8, 2])]);
-    Case::bare("1,2\n").refuses(&fixed, &["cannot take rows"]);
+    Case::bare("1,2\n").assert_rejected(&fixed, &["cannot take rows"]);
 }
 
 #[test]
-fn an_answer_must_have_each_row() {
+fn a_response_must_have_each_row() {
     let mut predict = |inputs: Vec<Tensor>| Ok(vec![inputs[0].slice(0..1)]);
     let case = Case::bare("1,2\n3,4\n");
     let error = case
@@ -237,12 +238,12 @@ fn a_sample_is_spread_over_the_file() {
         .map(|at| format!("{at},{},cat\n", at % 2))
         .collect();
     let case = Case::bare(format!("A,b,label\n{rows}"));
-    let sample = |most| {
+    let sample = |max_rows| {
         read_sample(
             &case.job.input,
             &pair().signature,
             &names(&["a", "b"]),
-            most,
+            max_rows,
         )
         .unwrap()
     };

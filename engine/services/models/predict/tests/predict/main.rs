@@ -51,16 +51,16 @@ fn names(names: &[&str]) -> Vec<String> {
 
 /// A job in a folder of its own.
 struct Case {
-    folder: TempDir,
+    directory: TempDir,
     job: Job,
 }
 
 impl Case {
     fn new(input: impl AsRef<[u8]>, output: &str) -> Case {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let job = Job {
-            input: folder.path().join("rows"),
-            output: folder.path().join(output),
+            input: directory.path().join("rows"),
+            output: directory.path().join(output),
             columns: Vec::new(),
             keep: None,
             rows: 2,
@@ -68,7 +68,7 @@ impl Case {
             skip_bad_rows: false,
         };
         fs::write(&job.input, input).unwrap();
-        Case { folder, job }
+        Case { directory, job }
     }
 
     /// A job that copies no columns.
@@ -99,13 +99,13 @@ impl Case {
     }
 
     #[track_caller]
-    fn refuses(&self, model: &Served, told: &[&str]) {
+    fn assert_rejected(&self, model: &Served, expected: &[&str]) {
         let error = self.run(model).unwrap_err().0;
-        assert!(told.iter().all(|part| error.contains(part)), "{error}");
+        assert!(expected.iter().all(|part| error.contains(part)), "{error}");
     }
 
     fn files(&self) -> Vec<String> {
-        let entries = fs::read_dir(self.folder.path()).unwrap();
+        let entries = fs::read_dir(self.directory.path()).unwrap();
         let mut all: Vec<_> = entries
             .map(|entry| entry.unwrap().file_name().into_string().unwrap())
             .collect();

@@ -9,7 +9,7 @@ const ROWS: &str = "a,b\n1,2\nx,2\n-3,4\n5,6\n-7,8\n9,10\n";
 
 fn reject_negative(inputs: Vec<Tensor>) -> Result<Vec<Tensor>, RequestError> {
     match inputs[0].data() {
-        Data::F32(all) if all.iter().any(|one| *one < 0.0) => {
+        Data::F32(all) if all.iter().any(|value| *value < 0.0) => {
             Err(RequestError::Rejected("negative".into()))
         }
         _ => Ok(inputs),

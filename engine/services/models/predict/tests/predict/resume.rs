@@ -14,11 +14,11 @@ fn checkpoint(case: &Case) -> PathBuf {
     case.job.output.with_added_extension("checkpoint")
 }
 
-/// Runs a job whose model fails after so many calls. Adds the first value of each answered row to `asked`.
-fn run_for(case: &Case, mut calls: usize, asked: &mut Vec<f64>) -> Result<Progress, Error> {
+/// Runs a job whose model fails after so many calls. Adds the first value of each answered row to `requested`.
+fn run_for(case: &Case, mut calls: usize, requested: &mut Vec<f64>) -> Result<Progress, Error> {
     let mut predict = |inputs: Vec<Tensor>| {
         calls = calls.checked_sub(1).ok_or("the server is gone")?;
-        asked.extend((0..inputs[0].rows()).filter_map(|row| inputs[0].data().number(2 * row)));
+        requested.extend((0..inputs[0].rows()).filter_map(|row| inputs[0].data().number(2 * row)));
         Ok(inputs)
     };
     case.job.run(&pair(), &mut predict, &mut |_| {})
@@ -34,9 +34,9 @@ fn uninterrupted(output: &str) -> Vec<u8> {
 fn a_run_goes_on_after_any_call() {
     for output in ["out.csv", "out.jsonl", "out.parquet"] {
         for (calls, resumed_rows) in [0, 2, 5, 7].into_iter().enumerate() {
-            let (case, mut asked) = (nine_rows(output), Vec::new());
+            let (case, mut requested) = (nine_rows(output), Vec::new());
             assert!(
-                run_for(&case, calls, &mut asked)
+                run_for(&case, calls, &mut requested)
                     .unwrap_err()
                     .0
                     .contains("the server is gone")
@@ -46,7 +46,7 @@ fn a_run_goes_on_after_any_call() {
                 case.job.pinned().unwrap(),
                 (calls > 0).then(|| ("m".into(), 3))
             );
-            let done = run_for(&case, 4 - calls, &mut asked).unwrap();
+            let done = run_for(&case, 4 - calls, &mut requested).unwrap();
             assert_eq!(
                 done,
                 Progress {
@@ -56,7 +56,7 @@ fn a_run_goes_on_after_any_call() {
                     ..done.clone()
                 }
             );
-            assert_eq!(asked, [1.0, 2.0, 3.0, 5.0, 6.0, 7.0, 8.0, 9.0]);
+            assert_eq!(requested, [1.0, 2.0, 3.0, 5.0, 6.0, 7.0, 8.0, 9.0]);
             assert_eq!(fs::read(&case.job.output).unwrap(), uninterrupted(output));
             assert_eq!(case.files(), [output, "rows"]);
         }
@@ -67,12 +67,12 @@ fn a_run_goes_on_after_any_call() {
 fn torn_work_files_change_nothing() {
     let (case, expected) = (nine_rows("out.parquet"), uninterrupted("out.parquet"));
     run_for(&case, 3, &mut Vec::new()).unwrap_err();
-    let whole = fs::read(checkpoint(&case)).unwrap();
-    for at in 0..whole.len() {
-        let mut flipped = whole.clone();
+    let complete = fs::read(checkpoint(&case)).unwrap();
+    for at in 0..complete.len() {
+        let mut flipped = complete.clone();
         flipped[at] ^= 0x40;
-        let zeroed = [&whole[..at], &[0; 64]].concat();
-        for torn in [&whole[..at], &flipped, &zeroed] {
+        let zeroed = [&complete[..at], &[0; 64]].concat();
+        for torn in [&complete[..at], &flipped, &zeroed] {
             fs::write(checkpoint(&case), torn).unwrap();
             fs::write(case.job.output.with_added_extension("partial"), "half").unwrap();
             case.job.pinned().unwrap();
@@ -92,7 +92,7 @@ fn torn_work_files_change_nothing() {
 fn a_crash_after_the_rename_is_completed() {
     let case = nine_rows("out.csv");
     run_for(&case, 1, &mut Vec::new()).unwrap_err();
-    let saved = case.folder.path().join("saved");
+    let saved = case.directory.path().join("saved");
     fs::hard_link(checkpoint(&case), &saved).unwrap();
     case.run(&pair()).unwrap();
     fs::rename(saved, checkpoint(&case)).unwrap();
@@ -123,11 +123,11 @@ fn another_job_does_not_take_over_a_checkpoint() {
             "the input has changed",
         ),
     ];
-    for (change, told) in changes {
+    for (change, expected) in changes {
         let (mut case, mut model) = (nine_rows("out.csv"), pair());
         run_for(&case, 2, &mut Vec::new()).unwrap_err();
         change(&mut case.job, &mut model);
-        case.refuses(&model, &[told, "--overwrite"]);
+        case.assert_rejected(&model, &[expected, "--overwrite"]);
         assert!(case.job.pinned().unwrap().is_some());
         case.job.overwrite = true;
         assert_eq!(case.job.pinned(), Ok(None));
@@ -150,7 +150,7 @@ fn an_input_that_changes_during_a_run_gives_no_output() {
 #[test]
 fn two_runs_exclude_each_other() {
     let case = nine_rows("out.csv");
-    let mut second = |_: &Progress| case.refuses(&pair(), &["another run"]);
+    let mut second = |_: &Progress| case.assert_rejected(&pair(), &["another run"]);
     case.job.run(&pair(), &mut Ok, &mut second).unwrap();
     assert_eq!(
         fs::read(&case.job.output).unwrap(),
@@ -159,14 +159,14 @@ fn two_runs_exclude_each_other() {
 }
 
 #[test]
-fn existing_files_are_kept() {
+fn existing_files_are_preserved() {
     let mut case = nine_rows("out.csv");
     fs::write(&case.job.output, "1,2\n").unwrap();
-    case.refuses(&pair(), &["already exists", "--overwrite"]);
+    case.assert_rejected(&pair(), &["already exists", "--overwrite"]);
     case.job.overwrite = true;
     run_for(&case, 1, &mut Vec::new()).unwrap_err();
     assert_eq!(fs::read(&case.job.output).unwrap(), b"1,2\n");
     assert_eq!(case.run(&pair()).unwrap().resumed_rows, 2);
-    case.job.input = case.folder.path().join("./out.csv");
-    case.refuses(&pair(), &["would replace the input"]);
+    case.job.input = case.directory.path().join("./out.csv");
+    case.assert_rejected(&pair(), &["would replace the input"]);
 }

@@ -50,7 +50,11 @@ fn form(node: &Node, facts: &Facts) -> Option<&'static str> {
         "Attention" if has_outputs_from(3) => "`qk_matmul_output`",
         "Attention" if has_short_mask(node, facts) => "a mask that is shorter than the keys",
         "LayerNormalization" | "MaxPool" if has_outputs_from(1) => "a second output",
-        "MaxPool" if facts.datatype(node, 0).is_some_and(|one| !one.is_float()) => {
+        "MaxPool"
+            if facts
+                .datatype(node, 0)
+                .is_some_and(|datatype| !datatype.is_float()) =>
+        {
             "an integer input"
         }
         "GridSample" if rank_is_not(0, 4) => "an input that is not an image",

@@ -24,11 +24,11 @@ pub(super) fn input<'a>(spec: &Spec, tensor: &'a Tensor) -> Result<ValueOrView<'
         Data::I8(all) => TensorView::from_data(shape, all.as_slice()).into(),
         Data::I32(all) => TensorView::from_data(shape, all.as_slice()).into(),
         Data::F32(all) => TensorView::from_data(shape, all.as_slice()).into(),
-        Data::Bool(all) => integers(all.iter().map(|one| i32::from(*one)).collect()),
-        Data::F16(all) => floats(all.iter().map(|one| f16_to_f32(*one)).collect()),
-        Data::I64(all) => integers(narrow(spec, all, |one| i32::try_from(one).ok())?),
-        Data::F64(all) => floats(narrow(spec, all, |one| {
-            Some(one as f32).filter(|near| near.is_finite() == one.is_finite())
+        Data::Bool(all) => integers(all.iter().map(|value| i32::from(*value)).collect()),
+        Data::F16(all) => floats(all.iter().map(|value| f16_to_f32(*value)).collect()),
+        Data::I64(all) => integers(narrow(spec, all, |value| i32::try_from(value).ok())?),
+        Data::F64(all) => floats(narrow(spec, all, |value| {
+            Some(value as f32).filter(|near| near.is_finite() == value.is_finite())
         })?),
         _ => return Err(Failed(format!("rten does not support input {spec}"))),
     })
@@ -40,10 +40,10 @@ fn narrow<A: Copy + Debug, B>(
     convert: impl Fn(A) -> Option<B>,
 ) -> Result<Vec<B>, Failed> {
     let mut narrowed = Vec::with_capacity(all.len());
-    for (at, &one) in all.iter().enumerate() {
-        narrowed.push(convert(one).ok_or_else(|| {
+    for (at, &value) in all.iter().enumerate() {
+        narrowed.push(convert(value).ok_or_else(|| {
             Failed(format!(
-                "element {at} of input `{}` is {one:?}, which does not fit the 32 bits that rten uses for {}",
+                "element {at} of input `{}` is {value:?}, which does not fit the 32 bits that rten uses for {}",
                 spec.name, spec.datatype
             ))
         })?);
@@ -60,10 +60,10 @@ pub(super) fn output(spec: &Spec, value: Value) -> Result<Tensor, Failed> {
         (T::I8, Value::Int8Tensor(all)) => Data::I8(all.into_data()),
         (T::I32, Value::Int32Tensor(all)) => Data::I32(all.into_data()),
         (T::F32, Value::FloatTensor(all)) => Data::F32(all.into_data()),
-        (T::Bool, Value::Int32Tensor(all)) => Data::Bool(each(all, |one| one != 0)),
-        (T::I64, Value::Int32Tensor(all)) => Data::I64(each(all, i64::from)),
-        (T::F16, Value::FloatTensor(all)) => Data::F16(each(all, f16_from_f32)),
-        (T::F64, Value::FloatTensor(all)) => Data::F64(each(all, f64::from)),
+        (T::Bool, Value::Int32Tensor(all)) => Data::Bool(map_elements(all, |element| element != 0)),
+        (T::I64, Value::Int32Tensor(all)) => Data::I64(map_elements(all, i64::from)),
+        (T::F16, Value::FloatTensor(all)) => Data::F16(map_elements(all, f16_from_f32)),
+        (T::F64, Value::FloatTensor(all)) => Data::F64(map_elements(all, f64::from)),
         (_, other) => {
             let found = other.dtype();
             return Err(Failed(format!("rten returned a {found} for output {spec}")));
@@ -72,6 +72,6 @@ pub(super) fn output(spec: &Spec, value: Value) -> Result<Tensor, Failed> {
     Tensor::new(shape, data).map_err(|mismatch| Failed(mismatch.0))
 }
 
-fn each<A: Clone, B>(all: rten_tensor::Tensor<A>, convert: impl Fn(A) -> B) -> Vec<B> {
+fn map_elements<A: Clone, B>(all: rten_tensor::Tensor<A>, convert: impl Fn(A) -> B) -> Vec<B> {
     all.into_data().into_iter().map(convert).collect()
 }

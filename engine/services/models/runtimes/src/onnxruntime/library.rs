@@ -22,9 +22,9 @@ const NO_TELEMETRY: &str = "ORT_DISABLE_TELEMETRY";
 /// The library loaded in this process. `ort` allows only one library and one environment.
 static OPENED: Mutex<Option<(PathBuf, Environment)>> = Mutex::new(None);
 
-/// Opens the library at `place` or in that directory, unless it is already open.
-pub(super) fn open(place: &Path) -> Result<Environment, String> {
-    let file = find(place)?;
+/// Opens the library at `path` or in that directory, unless it is already open.
+pub(super) fn open(path: &Path) -> Result<Environment, String> {
+    let file = find(path)?;
     if is_cut_short(&file) == Some(true) {
         return Err(format!("{} is truncated", file.display()));
     }
@@ -66,20 +66,20 @@ pub fn switch_telemetry_off() {
     }
 }
 
-fn find(place: &Path) -> Result<PathBuf, String> {
-    let place = place.canonicalize().map_err(|error| error.to_string())?;
-    if place.is_file() {
-        return Ok(place);
+fn find(path: &Path) -> Result<PathBuf, String> {
+    let path = path.canonicalize().map_err(|error| error.to_string())?;
+    if path.is_file() {
+        return Ok(path);
     }
     // The loader would block forever on a pipe.
-    if !place.is_dir() {
+    if !path.is_dir() {
         return Err("the path is neither a file nor a directory".to_owned());
     }
-    let pythons = entries(&place.join("lib"), "python");
+    let pythons = entries(&path.join("lib"), "python");
     let packages = (pythons.iter()).map(|python| python.join("site-packages/onnxruntime/capi"));
-    let folders = [place.clone(), place.join("lib"), place.join("capi")];
-    let files = (folders.into_iter().chain(packages))
-        .flat_map(|folder| entries(&folder, "libonnxruntime."));
+    let directories = [path.clone(), path.join("lib"), path.join("capi")];
+    let files = (directories.into_iter().chain(packages))
+        .flat_map(|directory| entries(&directory, "libonnxruntime."));
     let mut libraries = files.filter(|file| is_shared_library(file));
     let file = libraries
         .next()
@@ -107,8 +107,8 @@ fn is_cut_short(file: &Path) -> Option<bool> {
 }
 
 /// Returns the sorted directory entries that start with `prefix`; empty if the directory cannot be read.
-fn entries(folder: &Path, prefix: &str) -> Vec<PathBuf> {
-    let all = folder.read_dir().into_iter().flatten().flatten();
+fn entries(directory: &Path, prefix: &str) -> Vec<PathBuf> {
+    let all = directory.read_dir().into_iter().flatten().flatten();
     let mut found: Vec<PathBuf> = all
         .filter(|entry| entry.file_name().to_string_lossy().starts_with(prefix))
         .map(|entry| entry.path())

@@ -5,28 +5,28 @@ use holdfast_runtimes::OnnxRuntime;
 use holdfast_tensor::Runtime as _;
 use std::path::Path;
 
-fn wrong_places_are_refused() {
+fn wrong_paths_are_rejected() {
     let package = Path::new(env!("CARGO_MANIFEST_DIR"));
-    for place in ["absent.so", "Cargo.toml", "src", "/dev/null"] {
-        let error = OnnxRuntime::open(&package.join(place), 1).unwrap_err();
-        assert!(error.contains(place), "{error}");
+    for path in ["absent.so", "Cargo.toml", "src", "/dev/null"] {
+        let error = OnnxRuntime::open(&package.join(path), 1).unwrap_err();
+        assert!(error.contains(path), "{error}");
         assert!(error.contains("pip install onnxruntime"), "{error}");
     }
 }
 
 #[test]
 fn only_the_right_library_opens() {
-    wrong_places_are_refused();
-    let Some(place) = installed() else { return };
-    assert_eq!(OnnxRuntime::open(&place, 2).unwrap().name(), "onnxruntime");
+    wrong_paths_are_rejected();
+    let Some(path) = installed() else { return };
+    assert_eq!(OnnxRuntime::open(&path, 2).unwrap().name(), "onnxruntime");
     assert_eq!(std::env::var("ORT_DISABLE_TELEMETRY").unwrap(), "1");
-    wrong_places_are_refused();
-    assert!(OnnxRuntime::open(&place, 1).is_ok());
+    wrong_paths_are_rejected();
+    assert!(OnnxRuntime::open(&path, 1).is_ok());
 }
 
 #[test]
 #[cfg(target_os = "linux")]
-fn a_library_that_is_cut_short_is_refused() {
+fn a_library_that_is_cut_short_is_rejected() {
     let program = std::fs::read(std::env::current_exe().unwrap()).unwrap();
     let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join("libonnxruntime.so");
     std::fs::write(&file, &program[..100_000]).unwrap();

@@ -22,9 +22,9 @@ fn an_unknown_operator_is_named_with_its_node() {
                     output("y", DataType::F32, 1),
                 ]);
                 let operators = holdfast_onnx::describe(&file).unwrap().operators;
-                let (_, place) = operators.iter().find(|one| one.0 == operator).unwrap();
-                assert!(place.contains(name));
-                assert_eq!(runtime.load(&file).err(), lacks(operator, place));
+                let (_, location) = operators.iter().find(|entry| entry.0 == operator).unwrap();
+                assert!(location.contains(name));
+                assert_eq!(runtime.load(&file).err(), lacks(operator, location));
             }
         }
     }

@@ -20,11 +20,11 @@ fn installed() -> Option<PathBuf> {
     if holdfast_fixtures::left_out() {
         return None;
     }
-    let place = std::env::var_os("HOLDFAST_ONNXRUNTIME");
-    if place.is_none() {
+    let path = std::env::var_os("HOLDFAST_ONNXRUNTIME");
+    if path.is_none() {
         holdfast_fixtures::skip("models on ONNX Runtime: HOLDFAST_ONNXRUNTIME is missing");
     }
-    place.map(PathBuf::from)
+    path.map(PathBuf::from)
 }
 
 fn onnxruntime() -> Option<OnnxRuntime> {

@@ -20,12 +20,12 @@ const CLASSICAL: [&str; 10] = [
 ];
 
 fn read(name: &str) -> Option<(Vec<u8>, Value)> {
-    let folder = holdfast_fixtures::public("models")?;
-    let file = |ending: &str| fs::read(folder.join(format!("{name}.{ending}"))).unwrap();
+    let directory = holdfast_fixtures::public("models")?;
+    let file = |ending: &str| fs::read(directory.join(format!("{name}.{ending}"))).unwrap();
     Some((file("onnx"), serde_json::from_slice(&file("json")).unwrap()))
 }
 
-fn each<T>(list: &Value, convert: impl Fn(&Value) -> T) -> Vec<T> {
+fn map_array<T>(list: &Value, convert: impl Fn(&Value) -> T) -> Vec<T> {
     list.as_array().unwrap().iter().map(convert).collect()
 }
 
@@ -36,17 +36,17 @@ fn float(number: &Value) -> f32 {
 fn tensor(json: &Value) -> Tensor {
     let all = &json["data"];
     let data = match DataType::named(json["datatype"].as_str().unwrap()).unwrap() {
-        DataType::I64 => Data::I64(each(all, |one| one.as_i64().unwrap())),
-        DataType::Bytes => Data::Bytes(each(all, |one| one.as_str().unwrap().into())),
-        _ => Data::F32(each(all, float)),
+        DataType::I64 => Data::I64(map_array(all, |value| value.as_i64().unwrap())),
+        DataType::Bytes => Data::Bytes(map_array(all, |value| value.as_str().unwrap().into())),
+        _ => Data::F32(map_array(all, float)),
     };
-    let shape = each(&json["shape"], |size| size.as_u64().unwrap() as usize);
+    let shape = map_array(&json["shape"], |size| size.as_u64().unwrap() as usize);
     Tensor::new(shape, data).unwrap()
 }
 
 fn expected(spec: &Spec, outputs: &Value) -> Tensor {
     let mut outputs = outputs.as_array().unwrap().iter();
-    let json = outputs.find(|one| one["name"] == spec.name).unwrap();
+    let json = outputs.find(|output| output["name"] == spec.name).unwrap();
     let Some(maps) = json["zipmap"].as_array() else {
         return tensor(json);
     };
@@ -59,24 +59,24 @@ fn expected(spec: &Spec, outputs: &Value) -> Tensor {
 }
 
 /// Compares to 1e-5, and prints the largest difference.
-fn compare(what: &str, found: &Tensor, wanted: &Tensor) {
-    let differences = (0..wanted.data().len().min(found.data().len()))
-        .filter_map(|at| Some((found.data().number(at)? - wanted.data().number(at)?).abs()));
-    println!("{what}: {:.1e}", differences.fold(0.0, f64::max));
-    assert_eq!(found.difference(wanted, 1e-5), None, "{what}");
+fn compare(label: &str, found: &Tensor, expected: &Tensor) {
+    let differences = (0..expected.data().len().min(found.data().len()))
+        .filter_map(|at| Some((found.data().number(at)? - expected.data().number(at)?).abs()));
+    println!("{label}: {:.1e}", differences.fold(0.0, f64::max));
+    assert_eq!(found.difference(expected, 1e-5), None, "{label}");
 }
 
-fn check(what: &str, model: &dyn Model, inputs: &[Tensor], json: &Value) {
+fn check(label: &str, model: &dyn Model, inputs: &[Tensor], json: &Value) {
     let (specs, found) = (&model.signature().outputs, model.run(inputs).unwrap());
     assert_eq!(found.len(), json["outputs"].as_array().unwrap().len());
     for (spec, found) in specs.iter().zip(&found) {
-        compare(what, found, &expected(spec, &json["outputs"]));
+        compare(label, found, &expected(spec, &json["outputs"]));
     }
 }
 
 fn inputs(model: &dyn Model, json: &Value) -> Vec<Tensor> {
-    let named = |one: &Value| (one["name"].as_str().unwrap().to_owned(), tensor(one));
-    (model.signature().arrange(each(&json["inputs"], named))).unwrap()
+    let named = |entry: &Value| (entry["name"].as_str().unwrap().to_owned(), tensor(entry));
+    (model.signature().arrange(map_array(&json["inputs"], named))).unwrap()
 }
 
 #[test]
@@ -92,7 +92,7 @@ fn onnx_runtime_runs_the_classical_models() {
 }
 
 #[test]
-fn rten_refuses_the_classical_models() {
+fn rten_rejects_the_classical_models() {
     for name in CLASSICAL {
         let Some((file, _)) = read(name) else { return };
         let error = Rten::new(1).load(&file).err().unwrap();
@@ -110,13 +110,13 @@ fn several_callers_run_a_plain_network_at_once() {
     runtimes.push(Box::new(Rten::new(2)));
     for runtime in runtimes {
         let model = runtime.load(&file).unwrap();
-        let (what, inputs) = (
+        let (label, inputs) = (
             format!("mlp_plain, {}", runtime.name()),
             inputs(&*model, &json),
         );
         thread::scope(|scope| {
             for _ in 0..4 {
-                scope.spawn(|| (0..5).for_each(|_| check(&what, &*model, &inputs, &json)));
+                scope.spawn(|| (0..5).for_each(|_| check(&label, &*model, &inputs, &json)));
             }
         });
     }
@@ -127,22 +127,22 @@ fn the_detector_of_speech_carries_its_state() {
     let Some((file, json)) = read("silero_vad_16k") else {
         return;
     };
-    let samples = [vec![0.0; 64], each(&json["samples"]["data"], float)].concat();
+    let samples = [vec![0.0; 64], map_array(&json["samples"]["data"], float)].concat();
     for runtime in runtimes() {
         let model = runtime.load(&file).unwrap();
         let mut state = Tensor::new(vec![2, 1, 128], Data::F32(vec![0.0; 256])).unwrap();
         let mut speech = Data::F32(Vec::new());
         for window in samples.windows(576).step_by(512) {
             let window = Tensor::new(vec![1, 576], Data::F32(window.to_vec())).unwrap();
-            let given = vec![("input".into(), window), ("state".into(), state)];
-            let outputs = model.run(&model.signature().arrange(given).unwrap());
+            let inputs = vec![("input".into(), window), ("state".into(), state)];
+            let outputs = model.run(&model.signature().arrange(inputs).unwrap());
             let [probability, next] = outputs.unwrap().try_into().unwrap();
             speech.extend_from(probability.data(), 0..1);
             state = next;
         }
-        let what = format!("silero_vad_16k, {}", runtime.name());
-        compare(&what, &list(speech), &tensor(&json["speech_probability"]));
-        compare(&what, &state, &tensor(&json["last_state"]));
+        let label = format!("silero_vad_16k, {}", runtime.name());
+        compare(&label, &list(speech), &tensor(&json["speech_probability"]));
+        compare(&label, &state, &tensor(&json["last_state"]));
     }
 }
 
@@ -151,14 +151,14 @@ fn the_direction_of_text_is_found() {
     let Some((file, json)) = read("text_direction") else {
         return;
     };
-    let grey = each(&json["grey"]["data"], |one| {
-        (float(one) / 255.0 - 0.5) / 0.5
+    let grey = map_array(&json["grey"]["data"], |value| {
+        (float(value) / 255.0 - 0.5) / 0.5
     });
     let channels = grey.chunks(48 * 192).flat_map(|picture| picture.repeat(3));
     let pictures = [Tensor::new(vec![4, 3, 48, 192], Data::F32(channels.collect())).unwrap()];
     for runtime in runtimes() {
-        let what = format!("text_direction, {}", runtime.name());
-        check(&what, &*runtime.load(&file).unwrap(), &pictures, &json);
+        let label = format!("text_direction, {}", runtime.name());
+        check(&label, &*runtime.load(&file).unwrap(), &pictures, &json);
     }
 }
 

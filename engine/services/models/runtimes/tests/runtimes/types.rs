@@ -6,7 +6,7 @@ use holdfast_runtimes::Rten;
 use holdfast_tensor::{Data, DataType, ModelError, Runtime, Tensor};
 
 #[test]
-fn every_type_comes_back_or_is_refused_at_load() {
+fn every_type_comes_back_or_is_rejected_at_load() {
     use DataType as T;
     let beyond_rten = [T::U16, T::U32, T::U64, T::I16, T::BF16, T::Bytes];
     for runtime in runtimes() {
@@ -27,8 +27,8 @@ fn every_type_comes_back_or_is_refused_at_load() {
             };
             let model = model.unwrap();
             for data in [some, Data::zeros(datatype, 0)] {
-                let given = [list(data)];
-                assert_eq!(model.run(&given).unwrap(), given);
+                let inputs = [list(data)];
+                assert_eq!(model.run(&inputs).unwrap(), inputs);
             }
         }
     }
@@ -36,14 +36,14 @@ fn every_type_comes_back_or_is_refused_at_load() {
 
 #[test]
 fn rten_fails_for_values_beyond_32_bits() {
-    for (data, told) in [
+    for (data, expected) in [
         (Data::I64(vec![1, 1 << 31]), "is 2147483648, which"),
         (Data::F64(vec![1.0, -1e300]), "is -1e300, which"),
     ] {
         let model = Rten::new(1).load(&unary("Identity", data.datatype()));
         let failed = model.unwrap().run(&[list(data)]).unwrap_err().0;
         assert!(
-            failed.contains(&format!("element 1 of input `x` {told}")),
+            failed.contains(&format!("element 1 of input `x` {expected}")),
             "{failed}"
         );
     }
@@ -60,10 +60,10 @@ fn outputs_come_in_the_order_of_the_signature() {
     ]);
     let square = |data| Tensor::new(vec![2, 2], data).unwrap();
     let less = square(Data::Bool(vec![false, true, false, false]));
-    let wanted = [less, square(Data::I64(vec![1, 3, 2, 4]))];
+    let expected = [less, square(Data::I64(vec![1, 3, 2, 4]))];
     for runtime in runtimes() {
-        let given = [square(Data::I64(vec![1, 2, 3, 4]))];
-        assert_eq!(runtime.load(&file).unwrap().run(&given).unwrap(), wanted);
+        let inputs = [square(Data::I64(vec![1, 2, 3, 4]))];
+        assert_eq!(runtime.load(&file).unwrap().run(&inputs).unwrap(), expected);
     }
 }
 
@@ -72,8 +72,8 @@ fn onnx_runtime_fails_for_bytes_that_are_no_text() {
     let Some(runtime) = onnxruntime() else { return };
     let model = runtime.load(&unary("Identity", DataType::Bytes)).unwrap();
     for bytes in [b"a\xff", b"a\0"] {
-        let given = [list(Data::Bytes(vec![Vec::new(), bytes.to_vec()]))];
-        let failed = model.run(&given).unwrap_err().0;
+        let inputs = [list(Data::Bytes(vec![Vec::new(), bytes.to_vec()]))];
+        let failed = model.run(&inputs).unwrap_err().0;
         assert!(failed.starts_with("input `x`: element 1 must"), "{failed}");
     }
 }
@@ -103,7 +103,7 @@ fn maps_become_columns_in_the_order_of_the_labels() {
     let model = runtime.load(&file).unwrap();
     assert_eq!(model.signature().outputs[0].labels, ["yes", "no"]);
     for all in [vec![0.25, 0.75, 1.0, 0.0], Vec::new()] {
-        let given = [Tensor::new(vec![all.len() / 2, 2], Data::F32(all)).unwrap()];
-        assert_eq!(model.run(&given).unwrap(), given);
+        let inputs = [Tensor::new(vec![all.len() / 2, 2], Data::F32(all)).unwrap()];
+        assert_eq!(model.run(&inputs).unwrap(), inputs);
     }
 }

@@ -383,12 +383,12 @@ impl<'a> Columns<'a> {
             let Some((&best, others)) = self.all(role).split_first() else {
                 continue;
             };
-            self.table.refuse_twin(best)?;
+            self.table.reject_duplicate(best)?;
             let conflicts = |other: &&usize| {
                 self.table.rows.iter().any(|row| {
                     cell(row, best)
                         .zip(cell(row, **other))
-                        .is_some_and(|(one, other)| one != other)
+                        .is_some_and(|(left, other)| left != other)
                 })
             };
             if matches!(role, Holder | Name | Reference | Date) {

@@ -35,9 +35,9 @@ fn cut_cents(reader: &Reader, records: &[&Record]) -> Option<SheetError> {
     let is_cut = reader.table.separator == ','
         && records.iter().all(is_whole)
         && rests.all(|(_, text)| is_cents(text));
-    let whole = row.get(column).filter(|_| is_cut)?;
+    let integer = row.get(column).filter(|_| is_cut)?;
     let cause = format!(
-        "seems to continue in the next cell: write `{whole}.{cents}`, or `{whole}.00` if `{cents}` is not its cents"
+        "seems to continue in the next cell: write `{integer}.{cents}`, or `{integer}.00` if `{cents}` is not its cents"
     );
     Some(reader.table.error(row, column, cause))
 }
@@ -57,15 +57,15 @@ fn other_currency(reader: &Reader, records: &[&Record], rows: &[Row]) -> Option<
     let sources = columns.all(Role::SourceCurrency).iter().copied();
     let sources = sources.filter(|_| !columns.has(Role::Currency));
     columns.unread().chain(sources).find_map(|column| {
-        let mut wrong = None;
+        let mut mismatch = None;
         for (record, row) in records.iter().zip(rows) {
             if let Some(text) = cell(record, column)
                 && !currency(text)?.allows(row.currency)
             {
-                wrong = wrong.or(Some((record, row.currency)));
+                mismatch = mismatch.or(Some((record, row.currency)));
             }
         }
-        let (record, paid) = wrong?;
+        let (record, paid) = mismatch?;
         let cause = format!(
             "is a currency, but the row would be paid in {paid}: name the column `Currency`, or remove it"
         );

@@ -162,9 +162,9 @@ impl<'a> Reader<'a> {
         ) {
             return Err(self.table.error(row, column, "is a formula error"));
         }
-        let is_tidy =
+        let is_normalized =
             !text.contains(|c: char| c != ' ' && c.is_whitespace()) && !text.contains("  ");
-        Ok(if is_tidy {
+        Ok(if is_normalized {
             text.to_owned()
         } else {
             text.split_whitespace().collect::<Vec<_>>().join(" ")
@@ -191,7 +191,7 @@ impl<'a> Reader<'a> {
     /// Parses a payment. The flag is true if the file specifies its currency.
     pub fn payment(&self, row: &Record) -> Result<(Row, bool)> {
         use Role::*;
-        self.refuse_by_status(row)?;
+        self.reject_by_status(row)?;
         let (number, named) = self.amount(row)?;
         let mut payment = Row {
             number: row.number,
@@ -262,7 +262,7 @@ impl<'a> Reader<'a> {
         Ok(None)
     }
 
-    fn refuse_by_status(&self, row: &Record) -> Result<()> {
+    fn reject_by_status(&self, row: &Record) -> Result<()> {
         let is_go = |text: &str| {
             matches!(Word::of(text), Some(Word::Yes | Word::Open)) || matches!(text, "✓" | "✔")
         };
@@ -295,18 +295,18 @@ None => Ok(()),
     /// Returns the amount, and the currencies that the row, the header or a title allows.
     pub fn amount(&self, row: &Record) -> Result<(Number, Option<Currencies>)> {
         let column = self.columns.amount;
-        let wrong = |cause: &str| self.table.error(row, column, cause);
+        let invalid = |cause: &str| self.table.error(row, column, cause);
         let text = cell(row, column)
-            .ok_or_else(|| wrong("is not a valid amount: enter one, or remove the row"))?;
+            .ok_or_else(|| invalid("is not a valid amount: enter one, or remove the row"))?;
         let figure = Figure::parse(text)
-            .ok_or_else(|| wrong("is not a valid amount such as 1234.50 or 1.234,50"))?;
+            .ok_or_else(|| invalid("is not a valid amount such as 1234.50 or 1.234,50"))?;
         if is_scientific(text) && !has_cents(text) {
-            return Err(wrong(
+            return Err(invalid(
                 "is in scientific notation, which may have lost digits: format the column as a number",
             ));
         }
         if self.is_split(row, text) {
-            return Err(wrong(
+            return Err(invalid(
                 "seems to continue in the next cell: put quotes around an amount with a comma",
             ));
         }
@@ -336,7 +336,7 @@ None => Ok(()),
             .and_then(Currencies::only)
             .is_some_and(|currency| currency.exponent() >= 3);
         if number.0.scale() == 3 && sure.is_none() && !has_mills {
-            return Err(wrong(
+            return Err(invalid(
                 "has three decimals, or a different thousands separator than the other rows: write it with two decimals",
             ));
         }
@@ -360,20 +360,21 @@ None => Ok(()),
                     .map_or(sign, |(_, sign)| sign),
                 _ => sign,
             };
-            let wrong = |cause| self.table.error(row, column, cause);
+            let invalid = |cause| self.table.error(row, column, cause);
             let own = self
                 .signs
                 .get(sign)
                 .cloned()
                 .flatten()
                 .or_else(|| Currencies::of_sign(sign));
-            let own = own
-                .ok_or_else(|| wrong("contains text that is not a currency such as EUR or USD"))?;
+            let own = own.ok_or_else(|| {
+                invalid("contains text that is not a currency such as EUR or USD")
+            })?;
             let both = match named {
                 Some(named) => named.and(&own),
                 None => Some(own),
             };
-            named = Some(both.ok_or_else(|| wrong("conflicts with another currency in the row or the header; currencies are not converted"))?);
+            named = Some(both.ok_or_else(|| invalid("conflicts with another currency in the row or the header; currencies are not converted"))?);
         }
         Ok(named)
     }
@@ -438,19 +439,19 @@ None => Ok(()),
         )?;
         payment.iban = check(self.cells(row, Iban).next(), iban)?;
         if let Some(found @ (column, text)) = self.cells(row, Account).next() {
-            let wrong = |cause| Err(self.table.error(row, column, cause));
+            let invalid = |cause| Err(self.table.error(row, column, cause));
             if payment.routing.is_some() && iban(text).is_err() {
                 payment.account = check(Some(found), account_number)?;
             } else if text.contains(char::is_alphabetic) && !is_scientific(text) {
                 let own = check(Some(found), iban)?;
                 if payment.iban.is_some() && payment.iban != own {
-                    return wrong(
+                    return invalid(
                         "is a second IBAN: remove one column, or name the correct one `Recipient IBAN`",
                     );
                 }
                 payment.iban = own;
             } else if payment.iban.is_none() {
-                return wrong("is not an IBAN, and a US account needs a routing number");
+                return invalid("is not an IBAN, and a US account needs a routing number");
             }
         }
         let cause = match (&payment.iban, &payment.routing, &payment.account) {
@@ -483,7 +484,7 @@ None => Ok(()),
                     |word| words.contains(&word) && (role == Role::AccountKind || text.len() > 2);
                 let either = |yes, no| (has(yes) != has(no)).then(|| has(yes));
                 let savings = either(Word::Savings, Word::Checking);
-                let is_company = either(Word::Company, Word::Person);
+                let is_company = either(Word::Company, Word::Individual);
                 if role == Role::AccountKind
                     && payment.routing.is_some()
                     && savings.or(is_company).is_none()
@@ -508,18 +509,20 @@ None => Ok(()),
             .cells(row, Role::Kind)
             .filter(|(_, text)| is_us && matches!(*text, "22" | "32"));
         for (column, text) in self.cells(row, Role::Code).chain(kinds) {
-            let wrong = |cause| Err(self.table.error(row, column, cause));
+            let invalid = |cause| Err(self.table.error(row, column, cause));
             let savings = match text {
                 "22" => false,
                 "32" => true,
                 _ => {
-                    return wrong(
+                    return invalid(
                         "is not a credit to a checking account (22) or a savings account (32): correct or remove the row",
                     );
                 }
             };
             if payment.savings.replace(savings) == Some(!savings) {
-                return wrong("conflicts with the account type: 22 is checking, and 32 is savings");
+                return invalid(
+                    "conflicts with the account type: 22 is checking, and 32 is savings",
+                );
             }
         }
         Ok(())

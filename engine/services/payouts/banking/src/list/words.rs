@@ -328,17 +328,17 @@ impl Header {
         let text = ["optional", "required"]
             .iter()
             .fold(text.to_lowercase(), |text, hint| text.replace(hint, ""));
-        let (whole, short) = (key(&text), key(split_brackets(&text).0));
-        if whole == "pay" && text.ends_with('?') {
+        let (full, short) = (key(&text), key(split_brackets(&text).0));
+        if full == "pay" && text.ends_with('?') {
             return Some(header((Role::Go, 0), false));
         }
-        if let Some(found) = look_up(&whole) {
+        if let Some(found) = look_up(&full) {
             return Some(header(found, false));
         }
         if has_word(&text, PAYERS) {
             return Some(header((Role::Own, 0), false));
         }
-        if let Some(found) = of_payee(&whole) {
+        if let Some(found) = of_payee(&full) {
             return Some(header(found, true));
         }
         if currency.is_some() {
@@ -474,7 +474,7 @@ pub(super) enum Word {
     Checking,
     Savings,
     Company,
-    Person,
+    Individual,
     /// An ordinary bank transfer.
     Transfer,
     /// An item that must not be paid by transfer, such as a direct debit.
@@ -506,7 +506,7 @@ static WORDS: LazyLock<Vocabulary<Word>> = LazyLock::new(|| {
             empresa|bedrijf|zakelijk",
         ),
         (
-            Person,
+            Individual,
             "individual|person|personal|private|consumer|privat|privatperson|particulier|particular|persona",
         ),
         (

@@ -73,9 +73,9 @@ fn an_error_names_its_cause() {
 
 #[test]
 fn sepa_reaches_beyond_the_eea() {
-    let places = ["NO93", "CH93", "TR33", "é"].map(|iban| (is_in_sepa(iban), needs_address(iban)));
+    let regions = ["NO93", "CH93", "TR33", "é"].map(|iban| (is_in_sepa(iban), needs_address(iban)));
     assert_eq!(
-        places,
+        regions,
         [(true, false), (true, true), (false, false), (false, false)]
     );
 }

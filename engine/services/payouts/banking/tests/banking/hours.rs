@@ -49,7 +49,7 @@ fn each_calendar_has_its_holidays() {
 fn a_file_waits_for_a_cut_off_that_it_can_meet() {
     use Flow::*;
     // The clocks change on Easter Sunday, 28 March 2027.
-    for (flow, asked, at, cut_off, arrives) in [
+    for (flow, requested_at, at, cut_off, arrives) in [
         (
             Batches,
             "03-25T07:31",
@@ -87,12 +87,12 @@ fn a_file_waits_for_a_cut_off_that_it_can_meet() {
         ),
     ] {
         let time = |text| utc(&format!("2027-{text}"));
-        let next = berlin(flow).next(time(asked));
+        let next = berlin(flow).next(time(requested_at));
         let expected = (time(at), time(cut_off), date(&format!("2027-{arrives}")));
         assert_eq!(
             (next.at, next.cut_off, next.arrives),
             expected,
-            "{flow:?} {asked}"
+            "{flow:?} {requested_at}"
         );
     }
     let late = berlin(Batches).leaving(utc("2027-03-25T14:59"));
@@ -100,7 +100,7 @@ fn a_file_waits_for_a_cut_off_that_it_can_meet() {
 }
 
 #[test]
-fn times_of_day_are_read_as_people_write_them() {
+fn times_of_day_are_read_as_users_write_them() {
     for (text, expected) in [
         ("9:30", "09:30"),
         ("16:45:00", "16:45"),
@@ -116,7 +116,7 @@ fn times_of_day_are_read_as_people_write_them() {
 }
 
 #[test]
-fn wrong_hours_are_refused_and_never_panic() {
+fn wrong_hours_are_rejected_and_never_panic() {
     assert_eq!(berlin(Flow::Batches).check(), Ok(()));
     let hours = Hours {
         zone: "Atlantis".into(),

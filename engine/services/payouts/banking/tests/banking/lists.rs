@@ -49,7 +49,7 @@ fn read(text: &str) -> Result<String, String> {
     }
 }
 
-fn assert_refused(text: &str, cause: &str) {
+fn assert_rejected(text: &str, cause: &str) {
     let result = read(text);
     assert!(
         result.as_ref().is_err_and(|error| error.contains(cause)),
@@ -114,7 +114,7 @@ fn ordinary_lists_are_read() {
 }
 
 #[test]
-fn a_doubtful_header_is_refused_with_its_cause() {
+fn a_doubtful_header_is_rejected_with_its_cause() {
     for (text, cause) in [
         ("Ada,@de,5", "no header row found"),
         ("Name,IBAN,Amount", "no payments"),
@@ -143,12 +143,12 @@ fn a_doubtful_header_is_refused_with_its_cause() {
             "may be your own account",
         ),
     ] {
-        assert_refused(text, cause);
+        assert_rejected(text, cause);
     }
 }
 
 #[test]
-fn a_doubtful_row_is_refused_with_its_cause() {
+fn a_doubtful_row_is_rejected_with_its_cause() {
     for (text, cause) in [
         ("Name,IBAN,Amount\nAda,@de,-5", "not greater than 0"),
         ("Name,IBAN,Salary,Bonus\nAda,@de,5,5", "Amount to pay"),
@@ -221,7 +221,7 @@ fn a_doubtful_row_is_refused_with_its_cause() {
             "needs a routing number",
         ),
     ] {
-        assert_refused(text, cause);
+        assert_rejected(text, cause);
     }
 }
 
@@ -271,7 +271,7 @@ fn further_columns_are_read_or_do_no_harm() {
 }
 
 #[test]
-fn a_column_that_casts_doubt_on_a_payment_is_refused() {
+fn a_column_that_casts_doubt_on_a_payment_is_rejected() {
     for (headers, cells, cause) in [
         ("Unit", "CHF", "name the column `Currency`"),
         ("Source currency", "GBP", "name the column `Currency`"),
@@ -292,12 +292,12 @@ fn a_column_that_casts_doubt_on_a_payment_is_refused() {
         ("Notes", "50 €", "next cell"),
     ] {
         let text = format!("Name,Routing,Account,Amount,{headers}\nAda,021000021,7,100,{cells}");
-        assert_refused(&text, cause);
+        assert_rejected(&text, cause);
     }
 }
 
 #[test]
-fn a_garbled_name_is_refused() {
+fn a_garbled_name_is_rejected() {
     for name in [
         "MÃ¼ller",
         "WeiÃŸ",
@@ -306,7 +306,7 @@ fn a_garbled_name_is_refused() {
         "Ð˜Ð²Ð°Ð½",
         "M\u{FFFD}ller",
     ] {
-        assert_refused(&format!("Name,IBAN,Amount\n{name},@de,5"), "garbled");
+        assert_rejected(&format!("Name,IBAN,Amount\n{name},@de,5"), "garbled");
     }
 }
 
@@ -331,7 +331,7 @@ proptest! {
     #![proptest_config(crate::quick())]
 
     #[test]
-    fn a_total_exposes_damage_to_any_payment(at: Index, cut in 0..4_usize, noise in "[-0-9,;.\"\n é€]{0,2}") {
+    fn a_total_exposes_corruption_of_any_payment(at: Index, cut in 0..4_usize, noise in "[-0-9,;.\"\n é€]{0,2}") {
         let mut rows = file("Ada;@de;1.200,50\nBo;@nl;7\nCy;@de;30,25");
         let at = at.index(rows.len());
         rows.replace_range(at..(at + cut).min(rows.len()), &noise);

@@ -1,9 +1,9 @@
 //! Parses messages that move money: pain.001, pacs.008 and pacs.004.
 
 use super::{
-    Collector, answers,
+    Collector, responses,
     values::{self, CREDITOR, DEBTOR, check_totals, date, flag, money, party, reference},
-    xml::{Element, Fate},
+    xml::{Element, Retention},
 };
 use crate::{Body, Fault, Payment, Refs, Return};
 use std::mem::take;
@@ -16,7 +16,7 @@ pub(super) struct Payments {
 }
 
 impl Collector for Payments {
-    fn visit(&mut self, element: Element, message: Element) -> Result<Fate, Fault> {
+    fn visit(&mut self, element: Element, message: Element) -> Result<Retention, Fault> {
         match element.name() {
             "CdtTrfTxInf" => self.payments.push(payment(element, message)?),
             "PmtInf" => {
@@ -24,9 +24,9 @@ impl Collector for Payments {
                 check_totals(element, batch.map(|payment| payment.money))?;
                 self.checked = self.payments.len();
             }
-            _ => return Ok(Fate::Keep),
+            _ => return Ok(Retention::Keep),
         }
-        Ok(Fate::Drop)
+        Ok(Retention::Drop)
     }
 
     fn finish(&mut self, message: Element) -> Result<Body, Fault> {
@@ -74,9 +74,9 @@ fn payment(transaction: Element, message: Element) -> Result<Payment, Fault> {
 pub(super) struct Returns(Vec<Return>);
 
 impl Collector for Returns {
-    fn visit(&mut self, element: Element, message: Element) -> Result<Fate, Fault> {
+    fn visit(&mut self, element: Element, message: Element) -> Result<Retention, Fault> {
         if element.name() != "TxInf" {
-            return Ok(Fate::Keep);
+            return Ok(Retention::Keep);
         }
         let levels: Vec<Element> = [element]
             .into_iter()
@@ -86,18 +86,18 @@ impl Collector for Returns {
         let day = day.or_else(|| message.leaf(&["GrpHdr/IntrBkSttlmDt"]));
         self.0.push(Return {
             id: reference(element, &["RtrId"]),
-            refs: answers::original_refs(&levels),
+            refs: responses::original_refs(&levels),
             returned: money(element.need(&["RtrdIntrBkSttlmAmt"])?)?,
-            original: answers::original_money(element)?,
+            original: responses::original_money(element)?,
             date: day.map(date).transpose()?,
-            reason: answers::nearest_reason(&levels, "RtrRsnInf"),
+            reason: responses::nearest_reason(&levels, "RtrRsnInf"),
         });
-        Ok(Fate::Drop)
+        Ok(Retention::Drop)
     }
 
     fn finish(&mut self, message: Element) -> Result<Body, Fault> {
         let header = message.need(&["GrpHdr/NbOfTxs"])?.parent();
-        check_totals(header, self.0.iter().map(|one| one.returned))?;
+        check_totals(header, self.0.iter().map(|entry| entry.returned))?;
         Ok(Body::Returns(take(&mut self.0)))
     }
 }

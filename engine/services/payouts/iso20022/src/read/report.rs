@@ -4,7 +4,7 @@ use super::{
     Collector, message_name,
     statements::{Rules, Statements},
     values::{one_line, unstructured},
-    xml::{self, Element, Fate},
+    xml::{self, Element, Retention},
 };
 use crate::{Body, Fault, Statement};
 use holdfast_money::Currency;
@@ -63,7 +63,7 @@ pub fn read_statements(bytes: &[u8], currency: Currency) -> Result<AccountReport
             if element.depth() == 0 && finished.is_none() {
                 return Err(not_a_statement(element));
             }
-            return Ok(Fate::Keep);
+            return Ok(Retention::Keep);
         };
         if !NAMES.contains(&name) {
             return Err(not_a_statement(element));
@@ -76,7 +76,7 @@ pub fn read_statements(bytes: &[u8], currency: Currency) -> Result<AccountReport
             0 => {
                 finished = Some((name, collector.finish(element)?));
                 current = None;
-                Ok(Fate::Drop)
+                Ok(Retention::Drop)
             }
             below @ 1..=4 => {
                 if element.name() == "TxDtls" {
@@ -85,7 +85,7 @@ pub fn read_statements(bytes: &[u8], currency: Currency) -> Result<AccountReport
                 let message = (0..below).fold(element, |inner, _| inner.parent());
                 collector.visit(element, message)
             }
-            _ => Ok(Fate::Keep),
+            _ => Ok(Retention::Keep),
         }
     })?;
 

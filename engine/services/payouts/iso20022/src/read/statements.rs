@@ -3,7 +3,7 @@
 use super::{
     Collector,
     values::{self, CREDITOR, DEBTOR, count, date, flag, money_in, not_a, reference},
-    xml::{Element, Fate},
+    xml::{Element, Retention},
 };
 use crate::{Balance, Body, Detail, Entry, Fault, Money, Party, Refs, Statement};
 use holdfast_money::Currency;
@@ -61,7 +61,7 @@ pub(super) struct Statements {
 }
 
 impl Collector for Statements {
-    fn visit(&mut self, element: Element, message: Element) -> Result<Fate, Fault> {
+    fn visit(&mut self, element: Element, message: Element) -> Result<Retention, Fault> {
         match element.name() {
             "TxDtls" => self.details.push(detail(element, self.rules)?),
             "Btch" => {
@@ -78,9 +78,9 @@ impl Collector for Statements {
                 self.statements
                     .push(statement(element, message, entries, self.rules)?);
             }
-            _ => return Ok(Fate::Keep),
+            _ => return Ok(Retention::Keep),
         }
-        Ok(Fate::Drop)
+        Ok(Retention::Drop)
     }
 
     fn finish(&mut self, message: Element) -> Result<Body, Fault> {
@@ -111,7 +111,8 @@ impl Statements {
         }
         let mut details = take(&mut self.details);
         details.shrink_to_fit();
-        let are_returns = !details.is_empty() && details.iter().all(|one| one.returned.is_some());
+        let are_returns =
+            !details.is_empty() && details.iter().all(|detail| detail.returned.is_some());
         // If an entry books several batches, the references of any single one would be misleading.
         let mut batches = take(&mut self.batches);
         let only = batches.pop().filter(|_| batches.is_empty());
@@ -239,9 +240,11 @@ fn statement(
         currency.map_err(|_| not_a(code, "currency of ISO 4217"))
     });
     let of_balances = balances.0.first().map(|first| first.currency);
-    let whole = |codes: &[&str]| {
-        let found = balances.find(codes).find(|one| !one.is_intermediate);
-        found.map(|one| one.balance)
+    let final_balance = |codes: &[&str]| {
+        let found = balances
+            .find(codes)
+            .find(|candidate| !candidate.is_intermediate);
+        found.map(|candidate| candidate.balance)
     };
     Ok(Statement {
         id: rules.need(element, &["Id"], "")?.to_owned(),
@@ -249,8 +252,8 @@ fn statement(
         page,
         account: rules.need(element, &ACCOUNT, "")?.to_owned(),
         currency: stated.transpose()?.or(of_balances),
-        opening: whole(&OPENING),
-        closing: whole(&CLOSING),
+        opening: final_balance(&OPENING),
+        closing: final_balance(&CLOSING),
         entries,
     })
 }
@@ -311,13 +314,16 @@ impl<'a> Balances<'a> {
 
     /// Returns the balances with the given codes, in the order of `codes`.
     fn find(&self, codes: &[&str]) -> impl Iterator<Item = &Stated<'a>> {
-        let of_code = |code| self.0.iter().filter(move |one| one.code == code);
+        let of_code = |code| self.0.iter().filter(move |stated| stated.code == code);
         codes.iter().copied().flat_map(of_code)
     }
 
     /// Checks that this page's first balance plus the booked entries equals its last balance.
     fn check(&self, entries: &[Entry]) -> Result<(), Fault> {
-        let of_page = |codes: &[&str]| self.find(codes).min_by_key(|one| !one.is_intermediate);
+        let of_page = |codes: &[&str]| {
+            self.find(codes)
+                .min_by_key(|stated| !stated.is_intermediate)
+        };
         let mut interim = self.find(&INTERIM);
         let first = of_page(&OPENING).or_else(|| interim.next());
         let last = of_page(&CLOSING).or_else(|| interim.last());

@@ -110,9 +110,9 @@ pub(super) fn reason(parent: Element, name: &str) -> Reason {
     let texts = ["AddtlInf", "AddtlStsRsnInf", "AddtlRtrRsnInf"];
     let texts = parent
         .all(name)
-        .flat_map(|one| texts.into_iter().flat_map(move |name| one.all(name)));
+        .flat_map(|element| texts.into_iter().flat_map(move |name| element.all(name)));
     Reason {
-        code: parent.all(name).find_map(|one| one.text(&codes)),
+        code: parent.all(name).find_map(|element| element.text(&codes)),
         text: Some(one_line(texts.map(Element::content))).filter(|text| !text.is_empty()),
     }
 }
@@ -140,7 +140,9 @@ pub(super) fn remittance(transaction: Element) -> String {
         text += &unstructured(information);
         for part in information.all("Strd") {
             let reference = part.leaf(&["CdtrRefInf/Ref", "CdtrRefInf/CdtrRef"]);
-            let documents = part.all("RfrdDocInf").filter_map(|one| one.find("Nb"));
+            let documents = part
+                .all("RfrdDocInf")
+                .filter_map(|element| element.find("Nb"));
             let values = reference.into_iter().chain(documents);
             for value in values.chain(part.all("AddtlRmtInf")) {
                 text.extend([" ", value.content()]);
@@ -167,7 +169,9 @@ pub(super) fn party(parent: Element, role: Role) -> Party {
         account: text(account, &["Id/Othr/Id", "Id/BBAN", "Id/PrtryAcct/Id"]),
         bic: text(bank, &["BICFI", "BIC"]),
         routing: text(member, &["MmbId"]),
-        address: holder.and_then(|one| one.find("PstlAdr")).map(address),
+        address: holder
+            .and_then(|element| element.find("PstlAdr"))
+            .map(address),
     }
 }
 

@@ -22,7 +22,7 @@ const OPTIONS: Options = {
 const NUMBERED: [&str; 5] = ["CdtTrfTxInf", "TxInfAndSts", "TxInf", "Ntry", "TxDtls"];
 
 /// Whether the visitor keeps an element in the tree.
-pub(super) enum Fate {
+pub(super) enum Retention {
     Keep,
     Drop,
 }
@@ -30,19 +30,19 @@ pub(super) enum Fate {
 /// Parses a document, calling `visit` on each element when it closes.
 pub(super) fn parse(
     bytes: &[u8],
-    mut visit: impl FnMut(Element) -> Result<Fate, Fault>,
+    mut visit: impl FnMut(Element) -> Result<Retention, Fault>,
 ) -> Result<(), Fault> {
     let source = holdfast_xml::decode_lenient(bytes);
     let source = source.trim_start_matches('\u{feff}');
     let source = source.trim_end_matches(['\0', '\u{1a}', '\n']);
     let mut parser = Parser::new(source, OPTIONS).map_err(|error| syntax_fault(error, None))?;
     loop {
-        let fate = match parser.next_element() {
+        let retention = match parser.next_element() {
             Ok(Some(element)) => visit(Element(element))?,
             Ok(None) => return Ok(()),
             Err(error) => return Err(syntax_fault(error, parser.current().map(Element))),
         };
-        if let Fate::Drop = fate {
+        if let Retention::Drop = retention {
             parser.discard();
         }
     }

@@ -5,8 +5,8 @@
     reason = "these tests read files and run Python"
 )]
 
-mod answers;
-mod damage;
+mod corruption;
+mod responses;
 mod samples;
 mod statements;
 mod writing;
@@ -28,8 +28,8 @@ use items;
 /// Expands a short notation into XML: `A{B{x}}` is `<A><B>x</B></A>`. Attributes follow a name after `@`.
 fn xml(short: &str) -> String {
     let (mut out, mut open) = (String::new(), Vec::new());
-    for piece in short.split_inclusive(['{', '}']) {
-        if let Some(tag) = piece.strip_suffix('{') {
+    for fragment in short.split_inclusive(['{', '}']) {
+        if let Some(tag) = fragment.strip_suffix('{') {
             let name = tag.trim_start();
             out += &tag[..tag.len() - name.len()];
             let (name, attribute) = match name.split_once('@') {
@@ -38,7 +38,7 @@ fn xml(short: &str) -> String {
             };
             out += &format!("<{name}{attribute}>");
             open.push(name);
-        } else if let Some(text) = piece.strip_suffix('}') {
+        } else if let Some(text) = fragment.strip_suffix('}') {
             out += &format!("{text}</{}>", open.pop().expect("an open element"));
         }
     }

@@ -5,8 +5,8 @@ use holdfast_fixtures::public;
 use holdfast_iso20022::*;
 use std::path::{Path, PathBuf};
 
-fn xml_files(folder: &Path) -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(folder).expect("a folder");
+fn xml_files(directory: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(directory).expect("a folder");
     let paths = entries.map(|entry| entry.expect("an entry").path());
     let below = |path: PathBuf| match path.extension() {
         Some(extension) if extension == "xml" => vec![path],
@@ -36,12 +36,12 @@ fn every_sample_is_read_and_no_value_is_lost() {
         let mut expected = Vec::new();
         for leaf in document.descendants() {
             if leaf.is_element() && leaf.first_element_child().is_none() {
-                let mut steps = Vec::from_iter(leaf.ancestors().map(|one| one.tag_name().name()));
+                let mut steps = Vec::from_iter(leaf.ancestors().map(|item| item.tag_name().name()));
                 steps.reverse();
                 let path = steps[3..].join("/");
                 expected.push((path.clone(), leaf.text().unwrap_or_default().to_owned()));
-                for one in leaf.attributes() {
-                    expected.push((format!("{path}/@{}", one.name()), one.value().to_owned()));
+                for item in leaf.attributes() {
+                    expected.push((format!("{path}/@{}", item.name()), item.value().to_owned()));
                 }
             }
         }
@@ -75,7 +75,7 @@ fn a_wire_has_its_parties_and_codes() {
     assert_eq!(payment.debtor.routing, some("021000021"));
     assert_eq!(payment.creditor.account, some("5512345678"));
     assert_eq!(
-        payment.creditor.address.and_then(|one| one.street),
+        payment.creditor.address.and_then(|address| address.street),
         some("600 Market Street")
     );
 }
@@ -113,7 +113,10 @@ fn one_payment_is_followed_from_its_order_to_its_return() {
         (Verdict::Refused, &some("CUST"))
     );
     let statement = &items!(Statements, file(11))[0];
-    assert_eq!(statement.closing.map(|one| one.amount), Some(2_450_000));
+    assert_eq!(
+        statement.closing.map(|balance| balance.amount),
+        Some(2_450_000)
+    );
     let entry = statement.entries.iter().find(|entry| entry.is_return);
     let detail = &entry.expect("the return").details[0];
     assert_eq!(

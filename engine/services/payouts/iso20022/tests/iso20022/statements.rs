@@ -23,10 +23,10 @@ pub fn statement() -> String {
 fn entries_and_details_are_signed_and_classed() {
     let statement = items!(Statements, statement()).remove(0);
     assert_eq!(
-        statement.opening.map(|one| one.date),
+        statement.opening.map(|balance| balance.date),
         Some(day("2027-01-03"))
     );
-    assert_eq!(statement.closing.map(|one| one.amount), Some(-1650));
+    assert_eq!(statement.closing.map(|balance| balance.amount), Some(-1650));
     let [batch, back, fee, pending] = &statement.entries[..] else {
         panic!("four entries");
     };

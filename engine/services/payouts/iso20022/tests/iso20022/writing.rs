@@ -119,11 +119,13 @@ fn all_messages_are_valid_against_their_schemas() {
             messages.extend([write_order(&order), write_transfer(&order)]);
             for name in ["pain.001.001.09", "pacs.008.001.08"] {
                 let transfers = order.transfers.iter().filter(|_| service == Service::Sepa);
-                messages.extend(transfers.map(|one| write_recall(&recall(&order, one, name))));
+                messages.extend(
+                    transfers.map(|transfer| write_recall(&recall(&order, transfer, name))),
+                );
             }
         }
     }
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a folder");
     let mut command = Command::new(Path::new(&home).join("bin/python"));
     command.arg(data.join("check-xsd.py"));
     for (at, message) in messages.iter().enumerate() {
@@ -132,13 +134,14 @@ fn all_messages_are_valid_against_their_schemas() {
             values.iter().all(|(_, value)| !value.is_empty()),
             "{values:?}"
         );
-        let file = folder.path().join(format!("{at}.xml"));
+        let file = directory.path().join(format!("{at}.xml"));
         std::fs::write(&file, message).expect("a file");
         command.arg(file);
     }
     let output = command.output().expect("Python");
-    let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    assert!(output.status.success(), "{said}");
+    let diagnostics =
+        String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert!(output.status.success(), "{diagnostics}");
 }
 
 #[test]
@@ -203,7 +206,7 @@ fn texts_fit_the_scheme_and_only_true_references_are_structured() {
 }
 
 #[test]
-fn a_wrong_count_or_control_sum_is_refused() {
+fn a_wrong_count_or_control_sum_is_rejected() {
     let text = String::from_utf8(write_order(&order(Service::Sepa))).expect("UTF-8");
     assert_eq!(
         fault(&text.replacen("<NbOfTxs>3", "<NbOfTxs>2", 1)),

@@ -136,7 +136,7 @@ fn other_formats_are_not_taken_for_ach() {
 }
 
 /// Checks the ids of the entries that are kept, and the place of the first fault.
-fn check(text: &str, kept: &str, place: &str) {
+fn check(text: &str, expected_ids: &str, location: &str) {
     let (ids, fault) = match read(text.as_bytes()) {
         Ok(file) => (
             file.notices().into_iter().map(|notice| notice.id).collect(),
@@ -145,7 +145,7 @@ fn check(text: &str, kept: &str, place: &str) {
         Err(fault) => ("rejected".to_owned(), fault),
     };
     assert!(
-        ids == kept && fault.to_string().starts_with(&format!("line {place}")),
+        ids == expected_ids && fault.to_string().starts_with(&format!("line {location}")),
         "{ids}; {fault}"
     );
 }
@@ -334,13 +334,13 @@ proptest! {
     #![proptest_config(Config { cases: 4000, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() })]
 
     #[test]
-    fn damage_never_changes_an_amount_or_loses_an_entry_silently(
-        place: Index,
+    fn corruption_never_changes_an_amount_or_loses_an_entry_silently(
+        position: Index,
         removed in prop_oneof![0..3usize, Just(95), 0..400usize],
         inserted in prop_oneof!["[0-9]", "[0-9 \n\ré€]{0,3}"].prop_map(String::into_bytes).boxed().prop_union(prop::collection::vec(any::<u8>(), 0..3).boxed()),
     ) {
         let mut bytes = returns().into_bytes();
-        let start = place.index(95 * 12);
+        let start = position.index(95 * 12);
         bytes.splice(start..start + removed, inserted);
         is_nacha(&bytes);
         if let Ok(file) = read(&bytes) {

@@ -38,8 +38,8 @@ fn records(file: &File) -> Vec<&Record> {
 fn every_field_of_every_sample_equals_the_checkers() {
     let Some(data) = public("nacha") else { return };
     let (mut arguments, mut ours) = (vec!["--show".into()], Vec::new());
-    for folder in ["entries", "returns", "changes"] {
-        for entry in fs::read_dir(data.join(folder)).expect("a folder") {
+    for directory in ["entries", "returns", "changes"] {
+        for entry in fs::read_dir(data.join(directory)).expect("a folder") {
             let path = entry.expect("an entry").path();
             for record in records(&sample(&path)) {
                 ours.push(record.line().to_string());
@@ -61,7 +61,7 @@ fn every_field_of_every_sample_equals_the_checkers() {
 }
 
 #[test]
-fn a_refused_change_has_the_fields_of_the_table() {
+fn a_rejected_change_has_the_fields_of_the_table() {
     let Some(data) = public("nacha") else { return };
     let line = "798C65121042880000001      121042881918171614                   C010000088     091012980000088";
     let text = fs::read_to_string(data.join("changes/cor-read.ach")).expect("a sample");

@@ -32,7 +32,7 @@ fn a_small_file_has_every_field_in_its_columns() {
 
 #[test]
 fn written_files_pass_the_checker_and_are_read_back() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a folder");
     let mut paths = Vec::new();
     // The small files end at every place in a block. The large one overflows the entry hash of its batches and of the file.
     for count in (1..=12).chain([1500]) {
@@ -71,7 +71,7 @@ fn written_files_pass_the_checker_and_are_read_back() {
                 (Some(order.effective), true, NoticeKind::Forward)
             );
         }
-        let path = folder.path().join(format!("{count}.ach"));
+        let path = directory.path().join(format!("{count}.ach"));
         std::fs::write(&path, text).expect("a written file");
         paths.push(path);
     }
@@ -91,47 +91,47 @@ fn a_batch_is_split_before_its_count_overflows() {
 }
 
 #[test]
-fn values_that_do_not_fit_are_refused() {
-    let refused = |place: &str, change: fn(&mut Order)| {
+fn values_that_do_not_fit_are_rejected() {
+    let assert_rejected = |location: &str, change: fn(&mut Order)| {
         let mut order = order(vec![credit(1), credit(2)]);
         change(&mut order);
-        let error = write(&order).expect_err(place).to_string();
-        assert!(error.starts_with(&format!("{place}: ")), "{error}");
+        let error = write(&order).expect_err(location).to_string();
+        assert!(error.starts_with(&format!("{location}: ")), "{error}");
     };
-    refused("credit 1, routing", |order| {
+    assert_rejected("credit 1, routing", |order| {
         order.credits[1].routing = "231380105".into()
     });
-    refused("credit 1, account", |order| {
+    assert_rejected("credit 1, account", |order| {
         order.credits[1].account = "1".repeat(18)
     });
-    refused("credit 0, account", |order| {
+    assert_rejected("credit 0, account", |order| {
         order.credits[0].account = "12\n34".into()
     });
-    refused("credit 0, amount", |order| order.credits[0].amount = 0);
-    refused("credit 0, amount", |order| {
+    assert_rejected("credit 0, amount", |order| order.credits[0].amount = 0);
+    assert_rejected("credit 0, amount", |order| {
         order.credits[0].amount = MAX_AMOUNT + 1
     });
-    refused("credit 0, id", |order| order.credits[0].id = "1".repeat(16));
-    refused("credit 0, name", |order| {
+    assert_rejected("credit 0, id", |order| order.credits[0].id = "1".repeat(16));
+    assert_rejected("credit 0, name", |order| {
         order.credits[0].name = " \n".into()
     });
-    refused("credit 0, sequence", |order| {
+    assert_rejected("credit 0, sequence", |order| {
         order.credits[0].sequence = 10_000_000
     });
-    refused("credit 1, sequence", |order| {
+    assert_rejected("credit 1, sequence", |order| {
         order.credits[1] = Credit {
             class: Class::Ccd,
             ..credit(1)
         }
     });
-    refused("credits", |order| order.credits.clear());
-    refused("destination", |order| order.destination = "12104288".into());
-    refused("origin", |order| order.origin = "1".repeat(11));
-    refused("company id", |order| order.company_id = "1".repeat(11));
-    refused("modifier", |order| order.modifier = 36);
-    refused("reference", |order| order.reference = "1".repeat(9));
-    refused("same day", |order| order.same_day = Some((24, 0)));
-    refused("total credit amount", |order| {
+    assert_rejected("credits", |order| order.credits.clear());
+    assert_rejected("destination", |order| order.destination = "12104288".into());
+    assert_rejected("origin", |order| order.origin = "1".repeat(11));
+    assert_rejected("company id", |order| order.company_id = "1".repeat(11));
+    assert_rejected("modifier", |order| order.modifier = 36);
+    assert_rejected("reference", |order| order.reference = "1".repeat(9));
+    assert_rejected("same day", |order| order.same_day = Some((24, 0)));
+    assert_rejected("total credit amount", |order| {
         let large = |sequence| Credit {
             amount: MAX_AMOUNT,
             ..credit(sequence)

@@ -43,13 +43,13 @@ impl Payouts {
             timetable,
             self.mutant,
         )?;
-        let course = context.course;
+        let control = context.control;
         context.read_accounts()?;
         context.note_use(Account::KIND, &bank.account.id)?;
 
         let result = part(&mut context)?;
-        if context.course != course {
-            context.course.write(context.change)?;
+        if context.control != control {
+            context.control.write(context.change)?;
         }
         Ok(result)
     }
@@ -133,8 +133,8 @@ impl Participant for Payouts {
         let line = to_line(offer, account, bank.account.currency);
         self.with_context(change, bank, |context| {
             match context.named(account, &line, items)? {
-                Found::Suspect(why) => Err(conflict(format!(
-                    "the line for {} does not match: {why}",
+                Found::Suspect(reason) => Err(conflict(format!(
+                    "the line for {} does not match: {reason}",
                     line.currency.show(line.amount)
                 ))),
                 found => Ok(context.record_match(account, &line, found)?),
@@ -198,9 +198,9 @@ impl ApplyContext<'_, '_> {
 
         Ok(match found {
             Found::Foreign => Verdict::Unrelated,
-            Found::Suspect(why) => {
+            Found::Suspect(reason) => {
                 self.suspect(&line, offer.is_repeated)?;
-                Verdict::Contradiction(why)
+                Verdict::Contradiction(reason)
             }
             found => Verdict::Matched(self.record_match(account, &line, found)?),
         })
@@ -243,7 +243,7 @@ impl ApplyContext<'_, '_> {
         };
         let description = match &attempts[..] {
             [only] => {
-                let spec = store::ordered(self.tables(), only.place())?.spec;
+                let spec = store::ordered(self.tables(), only.payout_row_id())?.spec;
                 format!("{noun} {}", spec.id.as_ref().unwrap_or(&only.code))
             }
             [first, others @ ..] => format!("{noun} {} and {} more", first.code, others.len()),
@@ -261,7 +261,7 @@ impl ApplyContext<'_, '_> {
             description,
             is_provisional: line.is_notification,
         };
-        self.hear_line(line, attempts, charges)?;
+        self.update_line_attempts(line, attempts, charges)?;
         Ok(matched)
     }
 }

@@ -84,19 +84,19 @@ impl ApplyContext<'_, '_> {
         &mut self,
         after: i64,
         through: i64,
-        refused: Vec<(i64, String)>,
+        rejected: Vec<(i64, String)>,
     ) -> Applied<Done> {
-        if after != self.course.booked {
+        if after != self.control.booked {
             return Ok(Done::default());
         }
-        self.course.booked = through;
-        for (sequence, status) in refused {
+        self.control.booked = through;
+        for (sequence, status) in rejected {
             self.change.execute(
                 "UPDATE payouts_entries SET is_refused = 1 WHERE sequence = ?1",
                 [sequence],
             )?;
             for entry in store::entries(self.tables(), sequence - 1, 1)? {
-                self.refused(&entry, &status)?;
+                self.record_rejection(&entry, &status)?;
             }
         }
         let confirmed = "UPDATE payouts_attempts SET status = iif(needs > 0, 1, 2), since = ?3 \
@@ -105,7 +105,7 @@ impl ApplyContext<'_, '_> {
         Ok(Done::counted((through - after) as usize))
     }
 
-    fn refused(&mut self, entry: &Entry, status: &str) -> Result<(), SqlError> {
+    fn record_rejection(&mut self, entry: &Entry, status: &str) -> Result<(), SqlError> {
         let Entry {
             debit,
             credit,
@@ -114,7 +114,7 @@ impl ApplyContext<'_, '_> {
             ..
         } = entry;
         let amount = currency.show(entry.amount);
-        let why = match status {
+        let reason = match status {
             "exceeds_credits" => format!("{debit} does not have {amount}"),
             "debit_account_not_found" => format!("the ledger has no account {debit}"),
             "credit_account_not_found" => format!("the ledger has no account {credit}"),
@@ -133,13 +133,13 @@ impl ApplyContext<'_, '_> {
             .transpose()?;
         match (entry.step, attempt.flatten()) {
             (Step::Reserve, Some(mut attempt)) if attempt.status <= Status::Approved => {
-                self.give_up(&mut attempt, Status::Failed, Some(Reason::words(format!("the ledger has refused the reservation: {why}"))))
+                self.give_up(&mut attempt, Status::Failed, Some(Reason::words(format!("the ledger has refused the reservation: {reason}"))))
             }
             // The attempt was cancelled before the ledger rejected the reservation.
             (Step::Reserve, Some(attempt)) if attempt.status == Status::Cancelled => Ok(()),
             (Step::Void, _) if status != "pending_transfer_already_posted" => Ok(()),
             (step, _) => self.find(format!(
-                "the ledger has refused the step `{}` of {subject}: {why}. Book {amount} by hand, with {debit} as debit and {credit} as credit",
+                "the ledger has refused the step `{}` of {subject}: {reason}. Book {amount} by hand, with {debit} as debit and {credit} as credit",
                 step.name()
             )),
         }

@@ -5,7 +5,7 @@
 
 use super::ApplyContext;
 use crate::{
-    course::DAY,
+    interlock::DAY,
     store::{self, Attempt, Entry, Step},
     types::FileState,
 };
@@ -52,7 +52,7 @@ impl ApplyContext<'_, '_> {
         sequence: i64,
     ) -> Result<(), SqlError> {
         // A reservation and its release change no posted balance.
-        if !self.course.is_upgraded || matches!(step, Step::Reserve | Step::Void) {
+        if !self.control.is_upgraded || matches!(step, Step::Reserve | Step::Void) {
             return Ok(());
         }
 
@@ -106,7 +106,7 @@ impl ApplyContext<'_, '_> {
 
     /// Excludes the entries written so far from corrections.
     pub(super) fn freeze_dates(&self, attempt: &Attempt) -> Result<(), SqlError> {
-        if self.course.is_upgraded {
+        if self.control.is_upgraded {
             let sql = "UPDATE payouts_dates SET effective_day = NULL WHERE attempt = ?1";
             self.change.execute(sql, [attempt.id])?;
         }
@@ -115,7 +115,7 @@ impl ApplyContext<'_, '_> {
 
     /// Reads the entries of an attempt that may be corrected, each with its effective day.
     fn correctable_entries(&self, attempt: &Attempt) -> Result<Vec<(Entry, i64)>, SqlError> {
-        if !self.course.is_upgraded {
+        if !self.control.is_upgraded {
             return Ok(Vec::new());
         }
 

@@ -3,9 +3,9 @@
 use super::{AT_ONCE, ApplyContext, holds::Admission, invariants};
 use crate::{
     command::{Applied, Done, Reservations, conflict, not_found},
-    course::DAY,
-    fact::{News, Refused},
+    fact::{BankStatus, Rejection},
     ids,
+    interlock::DAY,
     rails::{Leaving, Terms},
     store::{self, Attempt, FileRow, Mark, Step, Waiting, kind, select_attempts},
     types::{FileState, FileVerdict, Format, Reason, RecallState, Scheme, Status, time},
@@ -54,7 +54,7 @@ impl ApplyContext<'_, '_> {
         leaving: Leaving,
         reservations: &Reservations,
     ) -> Applied<Done> {
-        self.check_brake()?;
+        self.check_not_paused()?;
         let terms = self.enabled_terms(rail)?;
         let (mut done, sent_before) =
             (Done::default(), self.of_day(kind::SENT, rail, leaving.day)?);
@@ -134,7 +134,7 @@ impl ApplyContext<'_, '_> {
 
     fn new_file(&mut self, terms: &Terms, leaving: Leaving, payouts: usize, total: i64) -> FileRow {
         FileRow {
-            place: 0,
+            row_id: 0,
             id: format!("HF{}", ids::letters(self.change.new_id())),
             state: FileState::Cut,
             since: self.now,
@@ -182,17 +182,17 @@ impl ApplyContext<'_, '_> {
         }
         let is_balanced = terms.options.balanced == Some(true);
         if is_balanced {
-            let trace = (self.course.traces + attempts.len() as i64) % MAX_TRACE + 1;
+            let trace = (self.control.traces + attempts.len() as i64) % MAX_TRACE + 1;
             file.offset_trace = Some(trace as u32);
         }
         file.insert(self.change)?;
         for id in attempts {
-            let trace = is_ach.then_some(self.course.traces % MAX_TRACE + 1);
-            self.course.traces += i64::from(is_ach);
+            let trace = is_ach.then_some(self.control.traces % MAX_TRACE + 1);
+            self.control.traces += i64::from(is_ach);
             let sql = "UPDATE OR FAIL payouts_attempts SET status = 3, since = ?2, due = NULL, arrives = ?3, file = ?4, trace = ?5 WHERE id = ?1 AND status = 2";
             let batched = self.change.execute(
                 sql,
-                params![id, self.now, leaving.arrives.number(), file.place, trace],
+                params![id, self.now, leaving.arrives.number(), file.row_id, trace],
             )?;
             assert_eq!(
                 batched, 1,
@@ -200,7 +200,7 @@ impl ApplyContext<'_, '_> {
                 file.id
             );
         }
-        self.course.traces += 2 * i64::from(is_balanced);
+        self.control.traces += 2 * i64::from(is_balanced);
         Ok(())
     }
 
@@ -210,18 +210,24 @@ impl ApplyContext<'_, '_> {
             .spec
             .reference
             .unwrap_or_default();
-        let refused = Refused::words("its reference has asked the test rail for that");
-        let news = match () {
-            () if reference.contains("test-fail") => vec![News::Received, News::Rejected(refused)],
-            () if reference.contains("test-return") => {
-                vec![News::Received, News::Settled, News::Returned(refused)]
+        let rejection = Rejection::words("its reference has asked the test rail for that");
+        let progress = match () {
+            () if reference.contains("test-fail") => {
+                vec![BankStatus::Received, BankStatus::Rejected(rejection)]
             }
-            () if reference.contains("test-silent") => vec![News::Received],
-            () => vec![News::Received, News::Settled],
+            () if reference.contains("test-return") => {
+                vec![
+                    BankStatus::Received,
+                    BankStatus::Settled,
+                    BankStatus::Returned(rejection),
+                ]
+            }
+            () if reference.contains("test-silent") => vec![BankStatus::Received],
+            () => vec![BankStatus::Received, BankStatus::Settled],
         };
-        for news in news {
+        for progress in progress {
             store::attempt(self.tables(), id)?
-                .map(|attempt| self.hear(attempt, &news))
+                .map(|attempt| self.apply_status(attempt, &progress))
                 .transpose()?;
         }
         Ok(())
@@ -232,20 +238,20 @@ impl ApplyContext<'_, '_> {
         (file.state, file.since) = (state, self.now);
         file.update(self.change)?;
         Ok(Done {
-            place: file.place,
+            place: file.row_id,
             count: 1,
             left: 0,
         })
     }
 
-    pub(super) fn written(&mut self, place: i64, name: String, deflated: &[u8]) -> Applied<Done> {
-        let mut file = store::file(self.tables(), place)?;
+    pub(super) fn written(&mut self, row_id: i64, name: String, deflated: &[u8]) -> Applied<Done> {
+        let mut file = store::file(self.tables(), row_id)?;
         if file.name.is_some() {
             return Ok(Done::default());
         }
         self.change.execute(
             "INSERT INTO payouts_contents VALUES (?1, ?2)",
-            params![place, deflated],
+            params![row_id, deflated],
         )?;
         file.name = Some(name);
         let state = file.state.max(FileState::Written);
@@ -253,30 +259,30 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Fails while payouts are paused. Recalls are exempt, since a recall may be the reason for the pause.
-    fn check_brake_for(&self, file: &FileRow) -> Applied {
+    fn check_not_paused_for(&self, file: &FileRow) -> Applied {
         if file.recalls.is_some() {
             Ok(())
         } else {
-            self.check_brake()
+            self.check_not_paused()
         }
     }
 
     pub(super) fn staged(
         &mut self,
-        place: i64,
+        row_id: i64,
         round: u32,
         token: String,
         unreserved: &BTreeSet<i64>,
     ) -> Applied<Done> {
-        let mut file = store::file(self.tables(), place)?;
-        self.check_brake_for(&file)?;
+        let mut file = store::file(self.tables(), row_id)?;
+        self.check_not_paused_for(&file)?;
         if (file.state, file.round) != (FileState::Written, round)
             || !self.admit_file(&file, unreserved)?
         {
             return Ok(Done::default());
         }
         file.token = Some(token);
-        if self.course.is_upgraded {
+        if self.control.is_upgraded {
             self.warn_if_late(&file)?;
         } else if file.recalls.is_none() && self.now / DAY > file.date().number() + STALE_DAYS {
             self.find(format!(
@@ -304,8 +310,8 @@ impl ApplyContext<'_, '_> {
         ))
     }
 
-    pub(super) fn handed_over(&mut self, place: i64, token: &str) -> Applied<Done> {
-        let mut file = store::file(self.tables(), place)?;
+    pub(super) fn handed_over(&mut self, row_id: i64, token: &str) -> Applied<Done> {
+        let mut file = store::file(self.tables(), row_id)?;
         if file.state == FileState::Withdrawn && file.token.as_deref() == Some(token) {
             self.find(format!("the file {} was withdrawn while it went into the outbox. Take it out, or have the bank stop it", file.id))?;
         }
@@ -321,7 +327,7 @@ impl ApplyContext<'_, '_> {
         let sql = "UPDATE payouts_attempts SET status = max(status, 4), since = ?2, due = ?3 WHERE file = ?1 AND status < 6";
         self.change.execute(
             sql,
-            [file.place, self.now, self.now + file.leaving.patience],
+            [file.row_id, self.now, self.now + file.leaving.patience],
         )?;
         self.set_state(file, FileState::HandedOver)
     }
@@ -330,15 +336,15 @@ impl ApplyContext<'_, '_> {
     /// hold.
     pub(super) fn take(&mut self, id: &str, unreserved: &BTreeSet<i64>) -> Applied<Done> {
         let mut file = store::find_file(self.tables(), id)?;
-        self.check_brake_for(&file)?;
+        self.check_not_paused_for(&file)?;
         self.change.concerns(id);
         match file.state {
             FileState::Written if !self.admit_file(&file, unreserved)? => Ok(Done {
-                place: file.place,
+                place: file.row_id,
                 ..Done::default()
             }),
             FileState::Written => {
-                if self.course.is_upgraded {
+                if self.control.is_upgraded {
                     self.warn_if_late(&file)?;
                 }
                 Ok(self.hand_over(&mut file)?)
@@ -355,7 +361,7 @@ impl ApplyContext<'_, '_> {
     pub(super) fn attempts_in(&self, file: &FileRow) -> Result<Vec<Attempt>, SqlError> {
         self.tables().all(
             select_attempts!("WHERE a.file = ?1 ORDER BY a.id"),
-            [file.place],
+            [file.row_id],
             Attempt::from_row,
         )
     }
@@ -365,41 +371,41 @@ impl ApplyContext<'_, '_> {
         self.change.concerns(id);
         let attempts = self.attempts_in(&file)?;
         // ACH settles without confirmation from the bank.
-        let is_assumed = |it: &Attempt| {
-            it.status == Status::Settled
+        let is_assumed = |attempt: &Attempt| {
+            attempt.status == Status::Settled
                 && file.scheme.is_ach()
-                && !it.is(Mark::Debited)
-                && !it.is(Mark::Confirmed)
+                && !attempt.is(Mark::Debited)
+                && !attempt.is(Mark::Confirmed)
         };
         let paid = attempts
             .iter()
-            .find(|it| it.is(Mark::Posted) && !is_assumed(it));
+            .find(|attempt| attempt.is(Mark::Posted) && !is_assumed(attempt));
         let known = paid.or(attempts
             .iter()
-            .find(|it| it.status > Status::Sent && !is_assumed(it)));
-        let rejection = |it: &Attempt| {
+            .find(|attempt| attempt.status > Status::Sent && !is_assumed(attempt)));
+        let rejection = |attempt: &Attempt| {
             Err(conflict(format!(
                 "the bank has received the file: {} is {}",
-                it.end_to_end(),
-                it.status
+                attempt.end_to_end(),
+                attempt.status
             )))
         };
         match (verdict, file.state) {
             (FileVerdict::Withdrawn, FileState::Withdrawn)
             | (FileVerdict::Arrived, FileState::HandedOver) => Ok(Done {
-                place: file.place,
+                place: file.row_id,
                 ..Done::default()
             }),
             (FileVerdict::Lost, FileState::Cut | FileState::Written) => Ok(Done {
-                place: file.place,
+                place: file.row_id,
                 ..Done::default()
             }),
             (_, FileState::Withdrawn) => Err(conflict("the file was withdrawn")),
             (FileVerdict::Arrived, _) => Ok(self.hand_over(&mut file)?),
             (FileVerdict::Settled, _) => {
-                self.hear_of_file(&file, &News::Settled)?;
+                self.update_file_attempts(&file, &BankStatus::Settled)?;
                 Ok(Done {
-                    place: file.place,
+                    place: file.row_id,
                     count: 1,
                     left: 0,
                 })
@@ -437,25 +443,32 @@ impl ApplyContext<'_, '_> {
 
     fn withdraw(&mut self, attempts: Vec<Attempt>) -> Result<(), SqlError> {
         let reason = Reason::words(format!("its file was withdrawn by {}", self.actor));
-        for mut it in attempts.into_iter().filter(|it| !it.status.is_unpaid()) {
-            if it.status == Status::Settled {
-                self.dated(self.cancellation_day(&it)?, |context| {
-                    context.book(&it, Step::Withdrawal)?;
-                    context.book(&it, Step::FeeBack)
+        for mut attempt in attempts
+            .into_iter()
+            .filter(|attempt| !attempt.status.is_unpaid())
+        {
+            if attempt.status == Status::Settled {
+                self.dated(self.cancellation_day(&attempt)?, |context| {
+                    context.book(&attempt, Step::Withdrawal)?;
+                    context.book(&attempt, Step::FeeBack)
                 })?;
                 // If the bank pays after all, the statement dates only that payment.
-                self.freeze_dates(&it)?;
-                it.unmark(Mark::Posted);
-                self.give_up(&mut it, Status::Failed, Some(reason.clone()))?;
+                self.freeze_dates(&attempt)?;
+                attempt.unmark(Mark::Posted);
+                self.give_up(&mut attempt, Status::Failed, Some(reason.clone()))?;
             } else {
-                self.end_here(&mut it, Status::Failed, Some(reason.clone()))?;
+                self.end_here(&mut attempt, Status::Failed, Some(reason.clone()))?;
             }
         }
         Ok(())
     }
 
     /// Applies a bank status to all unfinished attempts in a file. Returns the number of changes.
-    pub(super) fn hear_of_file(&mut self, file: &FileRow, news: &News) -> Result<usize, SqlError> {
+    pub(super) fn update_file_attempts(
+        &mut self,
+        file: &FileRow,
+        update: &BankStatus,
+    ) -> Result<usize, SqlError> {
         let was_under_way = file.state < FileState::HandedOver;
         if was_under_way {
             self.hand_over(&mut file.clone())?;
@@ -464,15 +477,15 @@ impl ApplyContext<'_, '_> {
         let is_planted = planted!(self.mutant, crate::Mutant::LatestReportWins);
         let attempts = self.attempts_in(file)?;
         // A file-level status excludes the attempts that the bank rejected, unless it rejected all of them.
-        let is_for_all = attempts.iter().all(|it| it.status.is_unpaid())
-            && matches!(news, News::Settled | News::Credited);
+        let is_for_all = attempts.iter().all(|attempt| attempt.status.is_unpaid())
+            && matches!(update, BankStatus::Settled | BankStatus::Credited);
         for attempt in attempts {
             if attempt.status < Status::Settled
                 || attempt.is(Mark::EndedHere)
                 || is_for_all
                 || is_planted
             {
-                count += usize::from(self.hear(attempt, news)?);
+                count += usize::from(self.apply_status(attempt, update)?);
             }
         }
         Ok(count)

@@ -8,7 +8,7 @@ use crate::{
     Mutant,
     check::{self, Hold},
     command::{Applied, Done, Reservations},
-    fact::{Cause, News, Refused},
+    fact::{BankStatus, Cause, Rejection},
     store::{self, Attempt, FileRow, Mark, Ordered, kind, select_attempts},
     types::{Outcome, Reason, Status},
 };
@@ -33,7 +33,7 @@ pub(super) enum Admission {
 
 impl ApplyContext<'_, '_> {
     pub(super) fn enable_checks(&mut self) -> Applied<Done> {
-        if std::mem::replace(&mut self.course.has_checks, true) {
+        if std::mem::replace(&mut self.control.has_checks, true) {
             return Ok(Done::default());
         }
 
@@ -47,32 +47,35 @@ impl ApplyContext<'_, '_> {
             .tables()
             .all(sql, [INDEXED_AT_UPGRADE], Attempt::from_row)?;
         for attempt in latest.iter().rev() {
-            self.index_bill(attempt, &store::ordered(self.tables(), attempt.place())?)?;
+            self.index_bill(
+                attempt,
+                &store::ordered(self.tables(), attempt.payout_row_id())?,
+            )?;
         }
         Ok(())
     }
 
     fn index_bill(&self, attempt: &Attempt, ordered: &Ordered) -> Result<(), SqlError> {
-        for key in check::bill_keys(&ordered.spec, attempt.payee(ordered), &self.course) {
-            let mut places: Vec<i64> =
+        for key in check::bill_keys(&ordered.spec, attempt.payee(ordered), &self.control) {
+            let mut row_ids: Vec<i64> =
                 store::note(self.tables(), kind::BILL, &key)?.unwrap_or_default();
-            places.retain(|place| *place != attempt.place());
-            places.push(attempt.place());
-            if places.len() > MAX_PER_BILL {
-                places.remove(0);
+            row_ids.retain(|row_id| *row_id != attempt.payout_row_id());
+            row_ids.push(attempt.payout_row_id());
+            if row_ids.len() > MAX_PER_BILL {
+                row_ids.remove(0);
             }
-            store::write_note(self.change, kind::BILL, &key, &places)?;
+            store::write_note(self.change, kind::BILL, &key, &row_ids)?;
         }
         Ok(())
     }
 
     /// Checks a new attempt, so that the client sees a hold immediately.
     pub(super) fn check_new(&self, attempt: &mut Attempt) -> Result<(), SqlError> {
-        if !self.course.has_checks {
+        if !self.control.has_checks {
             return Ok(());
         }
 
-        let ordered = store::ordered(self.tables(), attempt.place())?;
+        let ordered = store::ordered(self.tables(), attempt.payout_row_id())?;
         let failures = check::failures(self.tables(), attempt, &ordered)?;
         self.hold(attempt, failures)?;
         self.index_bill(attempt, &ordered)
@@ -84,7 +87,7 @@ impl ApplyContext<'_, '_> {
         mut attempt: Attempt,
         reservations: &Reservations,
     ) -> Result<Admission, SqlError> {
-        if !self.course.has_checks {
+        if !self.control.has_checks {
             return Ok(Admission::Passed);
         }
         let is_closed = reservations.closed.contains(&attempt.id);
@@ -104,7 +107,7 @@ impl ApplyContext<'_, '_> {
             return Ok(Admission::Stopped);
         }
 
-        let ordered = store::ordered(self.tables(), attempt.place())?;
+        let ordered = store::ordered(self.tables(), attempt.payout_row_id())?;
         let failures = check::failures(self.tables(), &attempt, &ordered)?;
         Ok(if self.hold(&mut attempt, failures)? {
             Admission::Stopped
@@ -119,23 +122,23 @@ impl ApplyContext<'_, '_> {
         file: &FileRow,
         unreserved: &BTreeSet<i64>,
     ) -> Result<bool, SqlError> {
-        if !self.course.has_checks {
+        if !self.control.has_checks {
             return Ok(true);
         }
 
-        let mut is_held = false;
+        let mut is_on_hold = false;
         for mut attempt in self.attempts_in(file)? {
             if attempt.status != Status::Batched {
                 continue;
             }
-            let ordered = store::ordered(self.tables(), attempt.place())?;
+            let ordered = store::ordered(self.tables(), attempt.payout_row_id())?;
             let mut failures = check::failures(self.tables(), &attempt, &ordered)?;
             if unreserved.contains(&attempt.id) {
                 failures.push((Hold::NotReserved, CLOSED.to_owned()));
             }
-            is_held |= self.hold(&mut attempt, failures)?;
+            is_on_hold |= self.hold(&mut attempt, failures)?;
         }
-        Ok(!is_held)
+        Ok(!is_on_hold)
     }
 
     /// Holds an attempt for the failures that no operator has waived. Returns true if it is held.
@@ -144,14 +147,14 @@ impl ApplyContext<'_, '_> {
         attempt: &mut Attempt,
         mut failures: Vec<(Hold, String)>,
     ) -> Result<bool, SqlError> {
-        if !attempt.is(Mark::Held) {
+        if !attempt.is(Mark::OnHold) {
             failures.retain(|(hold, _)| !attempt.more.holds.contains(hold));
         }
         if failures
             .iter()
             .all(|(hold, _)| attempt.more.holds.contains(hold))
         {
-            return Ok(attempt.is(Mark::Held));
+            return Ok(attempt.is(Mark::OnHold));
         }
 
         let (holds, texts): (Vec<Hold>, Vec<String>) = failures.into_iter().unzip();
@@ -162,23 +165,28 @@ impl ApplyContext<'_, '_> {
         if attempt.status == Status::Approved {
             self.set_status(attempt, Status::AwaitingApproval);
         }
-        self.mark_held(attempt, texts.join("; "))?;
+        self.mark_on_hold(attempt, texts.join("; "))?;
         attempt.update(self.change)?;
         Ok(true)
     }
 
-    fn mark_held(&self, attempt: &mut Attempt, reason: String) -> Result<(), SqlError> {
-        store::write_note(self.change, kind::HELD, &attempt.id.to_string(), &reason)?;
-        attempt.mark(Mark::Held);
+    fn mark_on_hold(&self, attempt: &mut Attempt, reason: String) -> Result<(), SqlError> {
+        store::write_note(
+            self.change,
+            kind::HOLD_REASON,
+            &attempt.id.to_string(),
+            &reason,
+        )?;
+        attempt.mark(Mark::OnHold);
         attempt.more.reason = Some(Reason::words(reason));
         Ok(())
     }
 
     /// Releases an attempt's hold and clears its alarm. The caller must write the attempt.
     pub(super) fn release(&self, attempt: &mut Attempt) -> Result<(), SqlError> {
-        if attempt.is(Mark::Held) {
-            store::delete_note(self.change, kind::HELD, &attempt.id.to_string())?;
-            attempt.unmark(Mark::Held);
+        if attempt.is(Mark::OnHold) {
+            store::delete_note(self.change, kind::HOLD_REASON, &attempt.id.to_string())?;
+            attempt.unmark(Mark::OnHold);
             attempt.needs = 0;
             if !attempt.status.is_unpaid() {
                 attempt.more.reason = None;
@@ -189,16 +197,20 @@ impl ApplyContext<'_, '_> {
 
     /// Records the rejection of a settled attempt. It may apply to a second copy of the file, so the attempt stays
     /// settled and its source is not credited until the funds are returned or an operator resolves it.
-    pub(super) fn dispute(&self, attempt: &mut Attempt, refused: &Refused) -> Result<(), SqlError> {
-        if refused.cause == Cause::Account {
-            self.block_account(attempt, &refused.reason)?;
+    pub(super) fn dispute(
+        &self,
+        attempt: &mut Attempt,
+        rejection: &Rejection,
+    ) -> Result<(), SqlError> {
+        if rejection.cause == Cause::Account {
+            self.block_account(attempt, &rejection.reason)?;
         }
-        attempt.more.rejection = Some(refused.reason.clone());
+        attempt.more.rejection = Some(rejection.reason.clone());
         let reason = format!(
             "the bank has reported it as paid, and also rejects it ({})",
-            refused.reason
+            rejection.reason
         );
-        self.mark_held(attempt, reason)
+        self.mark_on_hold(attempt, reason)
     }
 
     /// Resolves a dispute with the outcome given by an operator.
@@ -222,7 +234,7 @@ impl ApplyContext<'_, '_> {
             None
         };
         let cause = Cause::Other;
-        let news = News::Returned(Refused { reason, cause });
-        self.dated(day, |context| context.hear(attempt, &news))
+        let update = BankStatus::Returned(Rejection { reason, cause });
+        self.dated(day, |context| context.apply_status(attempt, &update))
     }
 }

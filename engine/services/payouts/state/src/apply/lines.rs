@@ -5,15 +5,15 @@
 
 use super::{
     ApplyContext,
-    answers::Effect,
     dates::BankDay,
     invariants,
     matching::{Match, fit},
+    responses::Effect,
 };
 use crate::{
     Mutant,
     command::{Applied, conflict, invalid, not_found},
-    fact::{Balance, Balances, Line, News, Refused},
+    fact::{Balance, Balances, BankStatus, Line, Rejection},
     ids,
     rails::MAX_RECORDS,
     store::{
@@ -138,10 +138,10 @@ impl ApplyContext<'_, '_> {
             let statements = self.statements(&account)?;
             statements.lines = statements.lines.saturating_add(line.amount);
         }
-        let (state, why) = match found {
-            Match::Suspect(why) => self
+        let (state, reason) = match found {
+            Match::Suspect(reason) => self
                 .suspect(&line, false)
-                .map(|()| (line_state::SUSPECT, why))?,
+                .map(|()| (line_state::SUSPECT, reason))?,
             Match::Foreign => (line_state::FOREIGN, "it names no payout".to_owned()),
             found => {
                 let is_new = self.settle_line(&account, &line, found, (Step::Line, Book::Bank))?;
@@ -159,7 +159,11 @@ impl ApplyContext<'_, '_> {
         self.write_line(
             &line.id.clone(),
             state,
-            Some(&OpenLine { account, line, why }),
+            Some(&OpenLine {
+                account,
+                line,
+                why: reason,
+            }),
         )?;
         Ok(Effect::Unmatched)
     }
@@ -201,40 +205,40 @@ impl ApplyContext<'_, '_> {
             Book::Transit.of(account),
             Book::BankFees.of(line.currency.code()),
         );
-        let Match::Attempts(attempts, kept) = found else {
+        let Match::Attempts(attempts, charges) = found else {
             return self.book_line(line, step, [&from, &fees]).map(|()| false);
         };
-        let is_new = self.hear_line(line, attempts, kept)?;
+        let is_new = self.update_line_attempts(line, attempts, charges)?;
         self.book_line(line, step, [&from, &transit])?;
         if !line.is_notification {
             self.shift(
                 &line.id,
                 Step::Charge,
                 [&fees, &transit],
-                (kept, line.currency),
+                (charges, line.currency),
             )?;
         }
         Ok(is_new)
     }
 
     /// Updates the attempts that a line matches. Returns true if any has changed.
-    pub(super) fn hear_line(
+    pub(super) fn update_line_attempts(
         &mut self,
         line: &Line,
         attempts: Vec<Attempt>,
-        kept: i64,
+        charges: i64,
     ) -> Result<bool, SqlError> {
         if !line.is_notification {
-            invariants::assert_line(&line.id, line.amount, &attempts, kept);
+            invariants::assert_line(&line.id, line.amount, &attempts, charges);
         }
 
-        let (news, mark) = match line.amount < 0 {
-            true => (News::Settled, Mark::Debited),
+        let (update, mark) = match line.amount < 0 {
+            true => (BankStatus::Settled, Mark::Debited),
             false => (
-                News::Returned(
+                BankStatus::Returned(
                     line.returned
                         .clone()
-                        .unwrap_or_else(|| Refused::words("the bank has credited it again")),
+                        .unwrap_or_else(|| Rejection::words("the bank has credited it again")),
                 ),
                 Mark::Credited,
             ),
@@ -252,7 +256,7 @@ impl ApplyContext<'_, '_> {
                 self.correct_dates(&attempt, day)?;
             }
             is_new |= self.dated(Some(day), |context| {
-                context.hear_and_mark(attempt, &news, mark)
+                context.apply_status_and_mark(attempt, &update, mark)
             })?;
         }
         Ok(is_new)
@@ -312,9 +316,9 @@ impl ApplyContext<'_, '_> {
                 [&Book::Suspense.of(&account), &target],
             )?,
             ([_, ..], None) => match self.named(&account, &line, to)? {
-                Match::Suspect(why) => {
+                Match::Suspect(reason) => {
                     return Err(conflict(format!(
-                        "the line for {} does not match: {why}",
+                        "the line for {} does not match: {reason}",
                         line.currency.show(line.amount)
                     )));
                 }

@@ -89,12 +89,13 @@ fn parts<'a>(file: &FileRow, attempts: &'a [Attempt]) -> Vec<Vec<&'a Attempt>> {
     };
     let mut all = Vec::new();
     for class in classes {
-        let open = attempts.iter().filter(|it| {
-            !it.is(Mark::Debited) && class.is_none_or(|class| class == it.is(Mark::Company))
+        let open = attempts.iter().filter(|attempt| {
+            !attempt.is(Mark::Debited)
+                && class.is_none_or(|class| class == attempt.is(Mark::Company))
         });
         all.push(
             open.clone()
-                .filter(|it| !it.status.is_unpaid() || it.is(Mark::Posted))
+                .filter(|attempt| !attempt.status.is_unpaid() || attempt.is(Mark::Posted))
                 .collect(),
         );
         all.push(open.collect());
@@ -105,7 +106,7 @@ fn parts<'a>(file: &FileRow, attempts: &'a [Attempt]) -> Vec<Vec<&'a Attempt>> {
 pub(super) fn sum<'a>(attempts: impl IntoIterator<Item = &'a Attempt>) -> i64 {
     attempts
         .into_iter()
-        .fold(0, |sum, it| sum.saturating_add(it.amount))
+        .fold(0, |sum, attempt| sum.saturating_add(attempt.amount))
 }
 
 impl ApplyContext<'_, '_> {
@@ -121,8 +122,8 @@ impl ApplyContext<'_, '_> {
             }
         }
         // A payout to another of our accounts is an unrelated credit on that account.
-        named.retain(|it| {
-            self.terms(&it.rail)
+        named.retain(|attempt| {
+            self.terms(&attempt.rail)
                 .is_ok_and(|terms| terms.account.id == account)
         });
         let file = line
@@ -149,7 +150,10 @@ impl ApplyContext<'_, '_> {
                 Ok(Match::Charge)
             }
             // Incoming payments carry their senders' end-to-end ids, which may collide with ours.
-            _ if line.amount > 0 && !is_return && named.iter().any(|it| !it.status.is_unpaid()) => {
+            _ if line.amount > 0
+                && !is_return
+                && named.iter().any(|attempt| !attempt.status.is_unpaid()) =>
+            {
                 Ok(Match::Foreign)
             }
             _ if !named.is_empty() => Ok(fit(named, line)),
@@ -188,7 +192,7 @@ impl ApplyContext<'_, '_> {
         account: &str,
         line: &Line,
     ) -> Result<Match, SqlError> {
-        if !self.course.is_upgraded || line.amount >= 0 || line.is_charge {
+        if !self.control.is_upgraded || line.amount >= 0 || line.is_charge {
             return Ok(Match::Foreign);
         }
         self.match_sum(account, line, |file| {
@@ -219,18 +223,18 @@ impl ApplyContext<'_, '_> {
         };
         let mut fitting = Vec::new();
         for file in files.iter().filter(is_near) {
-            if !self.memo.sums.contains_key(&file.place) {
+            if !self.memo.sums.contains_key(&file.row_id) {
                 let attempts = self.attempts_in(file)?;
                 let sums: Vec<i64> = parts(file, &attempts).into_iter().map(sum).collect();
                 if sums[0] == 0 {
                     self.change.execute(
                         "UPDATE payouts_files SET awaits_debit = 0 WHERE place = ?1",
-                        [file.place],
+                        [file.row_id],
                     )?;
                 }
-                self.memo.sums.insert(file.place, sums);
+                self.memo.sums.insert(file.row_id, sums);
             }
-            if self.memo.sums[&file.place].contains(&-line.amount) {
+            if self.memo.sums[&file.row_id].contains(&-line.amount) {
                 fitting.push(file.clone());
             }
         }
@@ -238,7 +242,7 @@ impl ApplyContext<'_, '_> {
         let [file] = &fitting[..] else {
             return Ok(Match::Foreign);
         };
-        self.memo.sums.remove(&file.place);
+        self.memo.sums.remove(&file.row_id);
         Ok(match self.match_file(file, line)? {
             Match::Suspect(_) => Match::Foreign,
             found => found,
@@ -264,11 +268,13 @@ impl ApplyContext<'_, '_> {
                 Attempt::from_row,
             )?);
         }
-        Ok(match owed.iter().rfind(|it| it.amount == line.amount) {
-            Some(one) => Match::Attempts(vec![one.clone()], 0),
-            None if sum(&owed) == line.amount => Match::Attempts(owed, 0),
-            None => Match::Foreign,
-        })
+        Ok(
+            match owed.iter().rfind(|attempt| attempt.amount == line.amount) {
+                Some(matched) => Match::Attempts(vec![matched.clone()], 0),
+                None if sum(&owed) == line.amount => Match::Attempts(owed, 0),
+                None => Match::Foreign,
+            },
+        )
     }
 }
 
@@ -326,25 +332,25 @@ pub(super) fn max_charges(amount: i64, currency: Currency) -> i64 {
 
 /// Checks whether a line matches these attempts.
 pub(super) fn fit(mut attempts: Vec<Attempt>, line: &Line) -> Match {
-    attempts.sort_by_key(|it| it.id);
-    attempts.dedup_by_key(|it| it.id);
-    let (mark, way) = if line.amount < 0 {
+    attempts.sort_by_key(|attempt| attempt.id);
+    attempts.dedup_by_key(|attempt| attempt.id);
+    let (mark, verb) = if line.amount < 0 {
         (Mark::Debited, "debited")
     } else {
         (Mark::Credited, "credited")
     };
     if let Some(twice) = attempts
         .iter()
-        .find(|it| it.is(mark) && !line.is_notification)
+        .find(|attempt| attempt.is(mark) && !line.is_notification)
     {
-        return Match::Suspect(format!("{} was {way} before", twice.end_to_end()));
+        return Match::Suspect(format!("{} was {verb} before", twice.end_to_end()));
     }
     let total = sum(&attempts);
-    let kept = total * line.amount.signum() - line.amount;
-    let most = max_charges(total, line.currency);
+    let charges = total * line.amount.signum() - line.amount;
+    let limit = max_charges(total, line.currency);
     let may_keep = attempts.len() == 1 && (line.amount < 0 || line.returned.is_some());
-    match kept == 0 || may_keep && (0..=most).contains(&kept) {
-        true => Match::Attempts(attempts, kept),
+    match charges == 0 || may_keep && (0..=limit).contains(&charges) {
+        true => Match::Attempts(attempts, charges),
         false => Match::Suspect(format!("its payouts come to {}", line.currency.show(total))),
     }
 }

@@ -1,7 +1,7 @@
 //! Applies commands, as pure functions of the tables and the command.
 
-mod answers;
 mod bank;
+mod bank_status;
 mod booking;
 mod dates;
 mod files;
@@ -9,17 +9,17 @@ mod holds;
 mod invariants;
 mod lines;
 mod matching;
-mod news;
 mod orders;
 mod planted;
 mod records;
+mod responses;
 mod restore;
 
 use crate::{
     Mutant,
     command::{Applied, Command, CommandError, Done, Order, Targets, conflict, not_found},
-    course::Course,
     ids,
+    interlock::ControlState,
     plan::Planner,
     rails::{Terms, Timetable},
     store,
@@ -66,10 +66,10 @@ impl Service for Payouts {
             bytes,
         } = command;
         let mut context = ApplyContext::new(change, now, actor, timetable, self.mutant)?;
-        let before = context.course;
-        let done = context.carry_out(order, &bytes)?;
-        if context.course != before {
-            context.course.write(context.change)?;
+        let before = context.control;
+        let done = context.execute(order, &bytes)?;
+        if context.control != before {
+            context.control.write(context.change)?;
         }
         Ok(done)
     }
@@ -82,7 +82,7 @@ impl Service for Payouts {
             return Ok(());
         }
         context.restored()?;
-        context.course.write(context.change)
+        context.control.write(context.change)
     }
 }
 
@@ -90,13 +90,13 @@ impl Service for Payouts {
 pub(crate) fn upgrade(change: &mut Change<'_>) -> Result<(), SqlError> {
     let now = (change.time().as_nanos() / 1_000_000_000).cast_signed();
     let mut context = ApplyContext::new(change, now, String::new(), Timetable::default(), None)?;
-    if std::mem::replace(&mut context.course.is_upgraded, true) {
+    if std::mem::replace(&mut context.control.is_upgraded, true) {
         return Ok(());
     }
-    if context.course.has_checks {
+    if context.control.has_checks {
         context.index_recent_bills()?;
     }
-    context.course.write(context.change)
+    context.control.write(context.change)
 }
 
 /// The state for applying one command.
@@ -108,7 +108,7 @@ struct ApplyContext<'a, 'b> {
     now: i64,
     actor: String,
     planner: Planner<'b>,
-    course: Course,
+    control: ControlState,
     findings: usize,
     /// The date in the bank report that is being applied.
     bank_day: Option<dates::BankDay>,
@@ -124,12 +124,12 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
         timetable: Timetable,
         mutant: Option<Mutant>,
     ) -> Result<Self, SqlError> {
-        let course = Course::read(**change)?;
+        let control = ControlState::read(**change)?;
         Ok(ApplyContext {
             planner: Planner::new(**change, timetable)?,
-            now: course
+            now: control
                 .seen
-                .filter(|_| course.is_clock_suspect(clock))
+                .filter(|_| control.is_clock_suspect(clock))
                 .unwrap_or(clock),
             findings: 0,
             bank_day: None,
@@ -137,7 +137,7 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
             change,
             clock,
             actor,
-            course,
+            control,
             mutant,
         })
     }
@@ -160,10 +160,10 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
     }
 
     /// Fails while payouts are paused.
-    fn check_brake(&self) -> Applied {
-        self.course
-            .brake(self.clock)
-            .map_or(Ok(()), |brake| Err(conflict(brake)))
+    fn check_not_paused(&self) -> Applied {
+        self.control
+            .pause_reason(self.clock)
+            .map_or(Ok(()), |reason| Err(conflict(reason)))
     }
 
     /// Fails if the proposer's clock is suspect, so that nothing is scheduled by it.
@@ -175,8 +175,8 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
                 "clock skew: this node's clock reads {own}, but the leader's reads {leaders}. Correct the clock that is wrong"
             )));
         }
-        if self.course.is_clock_suspect(self.clock) {
-            self.check_brake()
+        if self.control.is_clock_suspect(self.clock) {
+            self.check_not_paused()
         } else {
             Ok(())
         }
@@ -196,30 +196,30 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
         Ok(())
     }
 
-    fn carry_out(&mut self, order: Order, bytes: &Bytes) -> Applied<Done> {
-        let one = |()| Done::counted(1);
+    fn execute(&mut self, order: Order, bytes: &Bytes) -> Applied<Done> {
+        let counted_one = |()| Done::counted(1);
         match order {
             Order::Put {
                 kind,
                 id,
                 members,
                 defaults,
-            } => self.put(&kind, &id, members, defaults).map(one),
-            Order::Remove { kind, id } => self.remove(&kind, &id).map(one),
+            } => self.put(&kind, &id, members, defaults).map(counted_one),
+            Order::Remove { kind, id } => self.remove(&kind, &id).map(counted_one),
             Order::Create {
                 wishes: specs,
                 list,
             } => self.create(specs, list),
             Order::Approve(targets @ Targets::List { .. }) => {
-                self.each(targets, Self::approve_in_list)
+                self.for_each_payout(targets, Self::approve_in_list)
             }
-            Order::Approve(targets) => self.each(targets, Self::approve),
-            Order::Cancel(targets) => self.each(targets, Self::cancel),
+            Order::Approve(targets) => self.for_each_payout(targets, Self::approve),
+            Order::Cancel(targets) => self.for_each_payout(targets, Self::cancel),
             Order::Retry { payout, rail } => {
                 self.with(&payout, |context, last| context.retry(last, rail))
             }
             Order::Recall { payout, reason } => {
-                self.with(&payout, |context, it| context.recall(it, reason))
+                self.with(&payout, |context, attempt| context.recall(attempt, reason))
             }
             Order::Resolve {
                 payout,
@@ -229,9 +229,9 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
             } => {
                 // An end-to-end id may identify an attempt other than the current one.
                 let named = store::attempt_by_end_to_end(self.tables(), &payout)?
-                    .filter(|it| it.is_in_doubt() || it.more.rejection.is_some());
-                self.with(&payout, |context, it| {
-                    context.resolve(named.unwrap_or(it), outcome, note, overrules_debits)
+                    .filter(|attempt| attempt.is_in_doubt() || attempt.more.rejection.is_some());
+                self.with(&payout, |context, attempt| {
+                    context.resolve(named.unwrap_or(attempt), outcome, note, overrules_debits)
                 })
             }
             Order::Cut {
@@ -253,43 +253,45 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
             Order::Booked {
                 after,
                 through,
-                refused,
-            } => self.booked(after, through, refused),
+                refused: rejected,
+            } => self.booked(after, through, rejected),
             Order::BookAgain => {
-                self.course.booked = 0;
+                self.control.booked = 0;
                 Ok(Done::counted(1))
             }
             Order::Facts { name, facts, id } => self.take_facts(
-                answers::Source {
+                responses::Source {
                     name: &name,
                     id: &id,
                 },
                 facts,
             ),
-            Order::Answered(answer) => self.answered(&answer),
+            Order::Answered(response) => self.record_response(&response),
             Order::Assign {
                 line,
                 to,
                 ledger_account,
-            } => self.assign(&line, &to, ledger_account).map(one),
+            } => self.assign(&line, &to, ledger_account).map(counted_one),
             Order::Dismiss { finding } => self.dismiss(finding),
-            Order::Delivered { webhook, through } => self.delivered(&webhook, through).map(one),
+            Order::Delivered { webhook, through } => {
+                self.delivered(&webhook, through).map(counted_one)
+            }
             Order::Tick => self.tick(),
             Order::Pause => {
-                self.course.is_paused = true;
+                self.control.is_paused = true;
                 Ok(Done::counted(1))
             }
-            Order::Recovered => Ok(self.restored().map(one)?),
-            Order::Resume => Ok(self.resume().map(one)?),
+            Order::Recovered => Ok(self.restored().map(counted_one)?),
+            Order::Resume => Ok(self.resume().map(counted_one)?),
             Order::EnableChecks => self.enable_checks(),
         }
     }
 
     fn dismiss(&mut self, finding: Option<i64>) -> Applied<Done> {
         let closed = match finding {
-            Some(place) => self.change.execute(
+            Some(row_id) => self.change.execute(
                 "UPDATE payouts_findings SET is_open = 0 WHERE place = ?1",
-                [place],
+                [row_id],
             )?,
             None => {
                 let lists = self.change.execute(
@@ -304,7 +306,7 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
             }
         };
         match (finding, closed) {
-            (Some(place), 0) => Err(not_found(format!("finding {place} not found"))),
+            (Some(row_id), 0) => Err(not_found(format!("finding {row_id} not found"))),
             _ => Ok(Done::counted(closed)),
         }
     }
@@ -318,10 +320,10 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
     }
 
     fn tick(&mut self) -> Applied<Done> {
-        if self.course.is_stale(self.clock) {
-            self.course.seen = Some(self.clock);
+        if self.control.is_stale(self.clock) {
+            self.control.seen = Some(self.clock);
         }
-        match self.course.brake(self.clock) {
+        match self.control.pause_reason(self.clock) {
             Some(_) => Ok(Done::default()),
             None => self.end_silence(),
         }

@@ -6,7 +6,7 @@ use crate::{
     command::{
         Applied, Done, OVERRULES_SINCE, PayoutSpec, Targets, conflict, not_found, separated,
     },
-    fact::{News, Refused},
+    fact::{BankStatus, Rejection},
     ids::{self, SPAN},
     plan::Plan,
     store::{self, Attempt, Book, Mark, More, Ordered, Step, json, kind, select_attempts},
@@ -34,11 +34,11 @@ impl ApplyContext<'_, '_> {
             None => {}
         }
         let list = list.as_ref().map(|(list, _)| list.as_str());
-        self.course.seen.get_or_insert(self.now);
+        self.control.seen.get_or_insert(self.now);
         let mut done = Done::default();
         for mut spec in specs {
-            if let Some(place) = self.planner.known(&spec)? {
-                done.place = place;
+            if let Some(row_id) = self.planner.known(&spec)? {
+                done.place = row_id;
                 continue;
             }
             let plan = self.planner.plan(&spec)?;
@@ -133,14 +133,14 @@ impl ApplyContext<'_, '_> {
         let attempt = store::find(self.tables(), payout)?;
         self.change.concerns(payout);
         Ok(Done {
-            place: attempt.place(),
+            place: attempt.payout_row_id(),
             count: act(self, attempt)?.into(),
             left: 0,
         })
     }
 
     /// Applies `act` to a payout or to one chunk of a list. `act` must not write anything before it fails.
-    pub(super) fn each(
+    pub(super) fn for_each_payout(
         &mut self,
         targets: Targets,
         act: fn(&mut Self, Attempt) -> Applied<bool>,
@@ -150,28 +150,28 @@ impl ApplyContext<'_, '_> {
             Targets::List { list, after } => (list.to_ascii_uppercase(), after),
         };
         let sql = "SELECT place FROM payouts_orders WHERE list = ?1 AND place > ?2 ORDER BY place LIMIT ?3";
-        let places: Vec<i64> =
+        let row_ids: Vec<i64> =
             self.tables()
                 .all(sql, params![list, after, AT_ONCE as i64], |row| row.get(0))?;
-        if places.is_empty() && after == 0 {
+        if row_ids.is_empty() && after == 0 {
             return Err(not_found(format!("list `{list}` not found")));
         }
         self.change.concerns(list);
         let (mut done, mut rejection) = (Done::default(), None);
-        for place in places {
+        for row_id in row_ids {
             let counts =
                 select_attempts!("WHERE a.id BETWEEN ?1 * 16 AND ?1 * 16 + 15 AND a.marks & 1");
-            let attempt = self.tables().one(counts, [place], Attempt::from_row)?;
-            done.place = place;
+            let attempt = self.tables().one(counts, [row_id], Attempt::from_row)?;
+            done.place = row_id;
             match separated(act(self, attempt))? {
                 Ok(has_changed) => done.count += u32::from(has_changed),
-                Err(why) => (done.left, rejection) = (done.left + 1, rejection.or(Some(why))),
+                Err(reason) => (done.left, rejection) = (done.left + 1, rejection.or(Some(reason))),
             }
         }
         // If nothing changed, the error is more useful than a count of 0.
         match rejection {
-            Some(why) if done.count == 0 && after == 0 && (done.left as usize) < AT_ONCE => {
-                Err(conflict(why.words()))
+            Some(reason) if done.count == 0 && after == 0 && (done.left as usize) < AT_ONCE => {
+                Err(conflict(reason.words()))
             }
             _ => Ok(done),
         }
@@ -179,7 +179,7 @@ impl ApplyContext<'_, '_> {
 
     /// Approves a payout as part of a list. A held payout must be approved individually.
     pub(super) fn approve_in_list(&mut self, attempt: Attempt) -> Applied<bool> {
-        if attempt.is(Mark::Held) && attempt.needs > 0 {
+        if attempt.is(Mark::OnHold) && attempt.needs > 0 {
             return Err(conflict(crate::view::describe_hold(
                 self.tables(),
                 &attempt,
@@ -197,8 +197,8 @@ impl ApplyContext<'_, '_> {
         if attempt.status.is_unpaid() {
             return Err(conflict(format!("{name} is {}", attempt.status)));
         }
-        let is_held_in_file = attempt.status == Status::Batched && attempt.is(Mark::Held);
-        if attempt.needs == 0 || attempt.status > Status::AwaitingApproval && !is_held_in_file {
+        let is_on_hold_in_file = attempt.status == Status::Batched && attempt.is(Mark::OnHold);
+        if attempt.needs == 0 || attempt.status > Status::AwaitingApproval && !is_on_hold_in_file {
             return Ok(false);
         }
         let mut rules = self
@@ -237,7 +237,7 @@ impl ApplyContext<'_, '_> {
         }
         let slot = self.planner.timetable.slot(&attempt.rail, 0);
         if let Some(slot) = slot.filter(|slot| {
-            attempt.needs == 0 && !is_held_in_file && Some(slot.departs) > attempt.due
+            attempt.needs == 0 && !is_on_hold_in_file && Some(slot.departs) > attempt.due
         }) {
             (attempt.due, attempt.arrives) = (Some(slot.departs), slot.arrives.number());
         }
@@ -274,7 +274,10 @@ impl ApplyContext<'_, '_> {
 
     pub(super) fn retry(&mut self, mut last: Attempt, rail: Option<String>) -> Applied<bool> {
         self.check_clock()?;
-        let (name, attempts) = (&last.code, store::attempts_of(self.tables(), last.place())?);
+        let (name, attempts) = (
+            &last.code,
+            store::attempts_of(self.tables(), last.payout_row_id())?,
+        );
         if let Some(open) = attempts.iter().find(|attempt| !attempt.status.is_unpaid()) {
             return Err(conflict(format!(
                 "{name} is {}, so another attempt could pay it twice",
@@ -297,7 +300,7 @@ impl ApplyContext<'_, '_> {
                 attempts.len()
             )));
         }
-        let spec = store::ordered(self.tables(), last.place())?.spec;
+        let spec = store::ordered(self.tables(), last.payout_row_id())?.spec;
         let again = PayoutSpec {
             rail: rail.or(spec.rail.clone()),
             arrive_by: None,
@@ -307,7 +310,7 @@ impl ApplyContext<'_, '_> {
         last.unmark(Mark::Counts);
         last.update(self.change)?;
         self.begin(
-            last.place() * SPAN + number,
+            last.payout_row_id() * SPAN + number,
             (last.code, last.source),
             &spec,
             plan,
@@ -342,17 +345,19 @@ impl ApplyContext<'_, '_> {
             | (Outcome::Returned, Status::Returned) => Ok(false),
             // After a restore, the bank may have paid an attempt that the tables show as unsent.
             (Outcome::Settled, _)
-                if is_at_bank || status == Status::AwaitingApproval && self.course.was_restored =>
+                if is_at_bank
+                    || status == Status::AwaitingApproval && self.control.was_restored =>
             {
-                Ok(self.hear(attempt, &News::Settled)?)
+                Ok(self.apply_status(attempt, &BankStatus::Settled)?)
             }
-            (Outcome::Returned, _) if is_at_bank || status == Status::Settled => Ok(self.hear(
-                attempt,
-                &News::Returned(Refused {
-                    reason,
-                    ..Refused::default()
-                }),
-            )?),
+            (Outcome::Returned, _) if is_at_bank || status == Status::Settled => Ok(self
+                .apply_status(
+                    attempt,
+                    &BankStatus::Returned(Rejection {
+                        reason,
+                        ..Rejection::default()
+                    }),
+                )?),
             (Outcome::Failed, _) if is_at_bank => Ok(self
                 .end_here(&mut attempt, Status::Failed, Some(reason))
                 .map(|()| true)?),

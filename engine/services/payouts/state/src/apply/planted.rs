@@ -3,7 +3,7 @@
 use super::ApplyContext;
 use crate::{
     Mutant,
-    fact::News,
+    fact::BankStatus,
     store::{Attempt, Step},
     types::Status,
 };
@@ -15,15 +15,15 @@ impl ApplyContext<'_, '_> {
     pub(super) fn apply_planted_bug(
         &mut self,
         attempt: &mut Attempt,
-        news: &News,
+        update: &BankStatus,
     ) -> Result<bool, SqlError> {
-        match (attempt.status, news) {
-            (Status::Settled | Status::Failed, News::Accepted)
+        match (attempt.status, update) {
+            (Status::Settled | Status::Failed, BankStatus::Accepted)
                 if planted!(self.mutant, LatestReportWins) =>
             {
                 self.set_status(attempt, Status::Accepted);
             }
-            (Status::Returned, News::Returned(_)) if planted!(self.mutant, ReturnAgain) => {
+            (Status::Returned, BankStatus::Returned(_)) if planted!(self.mutant, ReturnAgain) => {
                 let duplicate = Attempt {
                     code: format!("{}-{}", attempt.code, self.change.index()),
                     ..attempt.clone()

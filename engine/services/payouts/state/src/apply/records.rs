@@ -20,7 +20,7 @@ const FIXED: [&str; 6] = [
     "account_number",
 ];
 
-fn whole<R: Record>(members: &Map<String, Value>) -> Applied<R> {
+fn from_members<R: Record>(members: &Map<String, Value>) -> Applied<R> {
     R::deserialize(members).map_err(|error| invalid(error.to_string()))
 }
 
@@ -64,12 +64,12 @@ impl ApplyContext<'_, '_> {
             )));
         }
         match kind {
-            Account::KIND => self.check_account(&whole(&all)?)?,
-            Rail::KIND => self.check_rail(whole(&all)?)?,
-            Recipient::KIND => lacking(whole::<Recipient>(&all)?.payee().lack())?,
-            Rule::KIND => check_rule(&whole(&all)?)?,
+            Account::KIND => self.check_account(&from_members(&all)?)?,
+            Rail::KIND => self.check_rail(from_members(&all)?)?,
+            Recipient::KIND => lacking(from_members::<Recipient>(&all)?.payee().lack())?,
+            Rule::KIND => check_rule(&from_members(&all)?)?,
             _ => {
-                let Webhook { url, secret, .. } = whole(&all)?;
+                let Webhook { url, secret, .. } = from_members(&all)?;
                 lacking(
                     url.and(secret)
                         .is_none()
@@ -117,7 +117,7 @@ impl ApplyContext<'_, '_> {
             .filter(|terms| terms.account.id == account.id)
         {
             Terms::of(terms.rail.clone(), terms.options.clone(), account.clone()).map_err(
-                |why| conflict(format!("it is used by rail `{}`: {why}", terms.rail.id)),
+                |reason| conflict(format!("it is used by rail `{}`: {reason}", terms.rail.id)),
             )?;
         }
         Ok(())
@@ -205,7 +205,7 @@ fn check_rule(rule: &Rule) -> Applied {
             .ok_or_else(|| invalid("`above` needs a `currency`"))?;
         above
             .minor(currency)
-            .map_err(|why| invalid(format!("`above`: {why}")))?;
+            .map_err(|reason| invalid(format!("`above`: {reason}")))?;
     }
     let (approvals, approvers) = (
         usize::from(rule.approvals.unwrap_or(1)),

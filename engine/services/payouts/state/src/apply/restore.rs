@@ -2,9 +2,9 @@
 
 use super::ApplyContext;
 use crate::{
-    course::DAY,
     fact::About,
     ids,
+    interlock::DAY,
     store::{self, kind},
     types::{FileState, time},
 };
@@ -18,8 +18,8 @@ const DAYS_AHEAD: i64 = 5;
 impl ApplyContext<'_, '_> {
     /// Pauses payouts and marks unsent files as in doubt. None of them is delivered until an operator resolves it.
     pub(super) fn restored(&mut self) -> Result<(), SqlError> {
-        (self.course.is_restored, self.course.was_restored) = (true, true);
-        self.course.traces += SKIPPED_TRACES;
+        (self.control.is_restored, self.control.was_restored) = (true, true);
+        self.control.traces += SKIPPED_TRACES;
         for state in [FileState::Cut, FileState::Written] {
             for mut file in store::files_in(self.tables(), state, 0, i64::MAX)? {
                 self.set_state(&mut file, FileState::Staged)?;
@@ -30,17 +30,17 @@ impl ApplyContext<'_, '_> {
 
     /// Resumes sending. After a restore, payouts that may have been sent since the backup need an approval first.
     pub(super) fn resume(&mut self) -> Result<(), SqlError> {
-        (self.course.is_paused, self.now) = (false, self.clock);
-        self.course.seen = self.course.seen.map(|_| self.clock);
-        if !std::mem::take(&mut self.course.is_restored) {
+        (self.control.is_paused, self.now) = (false, self.clock);
+        self.control.seen = self.control.seen.map(|_| self.clock);
+        if !std::mem::take(&mut self.control.is_restored) {
             return Ok(());
         }
         let sql = "UPDATE payouts_attempts SET needs = 1, status = min(status, 1), since = ?2, more = json_remove(more, '$.approvals') \
                    WHERE due IS NOT NULL AND status <= 2 AND needs = 0 AND earliest <= ?1";
         match self.change.execute(sql, [self.now / DAY + DAYS_AHEAD, self.now])? {
             0 => Ok(()),
-            held => self.find(format!(
-                "{held} payouts may have left after the restored backup was taken. Since {} they await an approval: approve those that the \
+            on_hold => self.find(format!(
+                "{on_hold} payouts may have left after the restored backup was taken. Since {} they await an approval: approve those that the \
                  bank does not have",
                 time(self.now)
             )),
@@ -50,7 +50,7 @@ impl ApplyContext<'_, '_> {
     /// Records an attempt that the bank reported but the tables lack, since a client or a retry may recreate it.
     pub(super) fn note_forgotten(&self, about: &About) -> Result<(), SqlError> {
         let name = match about {
-            _ if !self.course.was_restored => None,
+            _ if !self.control.was_restored => None,
             About {
                 ach: Some(entry),
                 amount: Some(amount),
@@ -74,7 +74,7 @@ impl ApplyContext<'_, '_> {
         attempt: i64,
         amount: i64,
     ) -> Result<bool, SqlError> {
-        if !self.course.was_restored {
+        if !self.control.was_restored {
             return Ok(false);
         }
         let end = ids::end_to_end(code, attempt);

@@ -1,8 +1,8 @@
 //! ACH files.
 
-use super::{ASK_WHICH, Draft, Heard, Item};
+use super::{Draft, Item, ParsedResponse, UNIDENTIFIED_REMEDY};
 use crate::{
-    fact::{About, AchEntry, Cause, Fact, News, Refused},
+    fact::{About, AchEntry, BankStatus, Cause, Fact, Rejection},
     ids,
     types::{Payee, Reason, Scheme},
 };
@@ -60,13 +60,13 @@ pub(super) fn write(Draft { file, items, .. }: Draft) -> Result<Vec<u8>, String>
     bytes.map_err(|error| error.to_string())
 }
 
-pub(super) fn read(bytes: &[u8]) -> Result<Heard, String> {
+pub(super) fn read(bytes: &[u8]) -> Result<ParsedResponse, String> {
     let rejections = nacha::rejections(bytes);
     let rejected_lines: BTreeSet<usize> = rejections
         .iter()
         .map(|rejection| rejection.record.line())
         .collect();
-    let mut heard = Heard {
+    let mut parsed = ParsedResponse {
         format: "nacha".to_owned(),
         facts: rejections.into_iter().filter_map(rejection).collect(),
         faults: Vec::new(),
@@ -77,10 +77,10 @@ pub(super) fn read(bytes: &[u8]) -> Result<Heard, String> {
         Err(fault) if rejected_lines.is_empty() => return Err(fault.to_string()),
         // Without its rejections, the payouts would settle by silence.
         Err(fault) => {
-            heard
+            parsed
                 .faults
                 .push(format!("{fault}. Only the rejections were imported"));
-            return Ok(heard);
+            return Ok(parsed);
         }
     };
 
@@ -90,15 +90,15 @@ pub(super) fn read(bytes: &[u8]) -> Result<Heard, String> {
     for notice in file.notices() {
         if !is_offset(&notice) && !rejected_lines.contains(&notice.line) {
             let settled = settlement_date(&file, notice.line);
-            heard.facts.push(fact(notice, settled));
+            parsed.facts.push(fact(notice, settled));
         }
     }
     let faults = file
         .faults
         .iter()
         .filter(|fault| !rejected_lines.contains(&fault.line));
-    heard.faults.extend(faults.map(ToString::to_string));
-    Ok(heard)
+    parsed.faults.extend(faults.map(ToString::to_string));
+    Ok(parsed)
 }
 
 /// Converts a rejection, unless it is that of a balanced file's offset entry.
@@ -112,7 +112,7 @@ fn rejection(nacha::Rejection { code, record, .. }: nacha::Rejection) -> Option<
 
     let Some(amount) = record.number("amount").filter(|_| is_credit) else {
         return Some(Fact::Odd(format!(
-            "the bank rejects the {} in line {} ({code}), which names no payout. {ASK_WHICH}",
+            "the bank rejects the {} in line {} ({code}), which names no payout. {UNIDENTIFIED_REMEDY}",
             record.name(),
             record.line()
         )));
@@ -136,7 +136,7 @@ fn rejection(nacha::Rejection { code, record, .. }: nacha::Rejection) -> Option<
             amount: Some(amount.cast_signed()),
             ..About::default()
         },
-        news: News::Rejected(Refused {
+        news: BankStatus::Rejected(Rejection {
             reason,
             cause: Cause::Other,
         }),
@@ -191,7 +191,7 @@ fn fact(
         )),
         NoticeKind::Forward => Fact::Attempt {
             about: about(Some(amount)),
-            news: News::Received,
+            news: BankStatus::Received,
         },
         NoticeKind::Return { code, information } => {
             let known = nacha::return_reason(&code);
@@ -215,7 +215,7 @@ fn fact(
                     returned_on: settled,
                     ..about(Some(amount))
                 },
-                news: News::Returned(Refused { reason, cause }),
+                news: BankStatus::Returned(Rejection { reason, cause }),
             }
         }
         NoticeKind::Change { code, correction } => Fact::Corrected {

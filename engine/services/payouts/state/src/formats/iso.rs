@@ -1,8 +1,8 @@
 //! ISO 20022 messages.
 
-use super::{ASK_WHICH, Draft, Heard, Item};
+use super::{Draft, Item, ParsedResponse, UNIDENTIFIED_REMEDY};
 use crate::{
-    fact::{About, Cause, Fact, News, Refused},
+    fact::{About, BankStatus, Cause, Fact, Rejection},
     ids,
     types::{Format, Payee, Reason, RecallState, Scheme},
 };
@@ -100,18 +100,18 @@ pub(super) fn write(
     }
 }
 
-pub(super) fn read(bytes: &[u8]) -> Result<Heard, String> {
+pub(super) fn read(bytes: &[u8]) -> Result<ParsedResponse, String> {
     let message = iso::read(bytes).map_err(|fault| fault.to_string())?;
     let recall = |refs, state, reason| Fact::Recall {
         about: about(refs, None),
         state,
-        reason: refused(reason).reason,
+        reason: rejection(reason).reason,
     };
     let facts = match message.body {
         Body::Payments(all) => {
-            let received = |it: iso::Payment| Fact::Attempt {
-                about: about(it.refs, Some(it.money.amount)),
-                news: News::Received,
+            let received = |item: iso::Payment| Fact::Attempt {
+                about: about(item.refs, Some(item.money.amount)),
+                news: BankStatus::Received,
             };
             all.into_iter().map(received).collect()
         }
@@ -119,7 +119,7 @@ pub(super) fn read(bytes: &[u8]) -> Result<Heard, String> {
         Body::Returns(all) => all.into_iter().map(returned).collect(),
         Body::Recalls(all) => all
             .into_iter()
-            .map(|it| recall(it.refs, RecallState::Requested, it.reason))
+            .map(|item| recall(item.refs, RecallState::Requested, item.reason))
             .collect(),
         Body::Resolutions(all) => {
             let state = |verdict| match verdict {
@@ -127,9 +127,9 @@ pub(super) fn read(bytes: &[u8]) -> Result<Heard, String> {
                 Verdict::Refused => RecallState::Refused,
                 Verdict::Pending => RecallState::Requested,
             };
-            let resolved = |mut it: iso::Resolution| {
-                it.refs.message = it.case.or(it.refs.message);
-                recall(it.refs, state(it.verdict), it.reason)
+            let resolved = |mut item: iso::Resolution| {
+                item.refs.message = item.case.or(item.refs.message);
+                recall(item.refs, state(item.verdict), item.reason)
             };
             all.into_iter().map(resolved).collect()
         }
@@ -137,7 +137,7 @@ pub(super) fn read(bytes: &[u8]) -> Result<Heard, String> {
             return Err("the statement starts too far into its envelope".to_owned());
         }
     };
-    Ok(Heard {
+    Ok(ParsedResponse {
         format: message.name,
         facts,
         faults: Vec::new(),
@@ -156,7 +156,7 @@ fn about(refs: Refs, amount: Option<i64>) -> About {
     }
 }
 
-pub(super) fn refused(reason: iso::Reason) -> Refused {
+pub(super) fn rejection(reason: iso::Reason) -> Rejection {
     let known = reason.code.as_deref().and_then(iso::reason);
     let cause = match known.as_ref().map(|known| known.kind) {
         Some(ReasonKind::Account) => Cause::Account,
@@ -170,7 +170,7 @@ pub(super) fn refused(reason: iso::Reason) -> Refused {
         (Some(known), None) => known.words.to_owned(),
         (None, text) => text.unwrap_or_else(|| "the bank gives no words for it".to_owned()),
     };
-    Refused {
+    Rejection {
         reason: Reason {
             code: reason.code,
             text,
@@ -198,7 +198,7 @@ fn statuses(all: Vec<iso::Status>) -> Vec<Fact> {
 
     let warnings = files.into_iter().map(|file| {
         Fact::Odd(format!(
-            "the bank accepts only a part of {file}, and names no rejected payment. {ASK_WHICH}"
+            "the bank accepts only a part of {file}, and names no rejected payment. {UNIDENTIFIED_REMEDY}"
         ))
     });
     all.into_iter().filter_map(status).chain(warnings).collect()
@@ -210,27 +210,27 @@ fn subject(about: &About) -> String {
     name.map_or_else(|| "an order without references".to_owned(), String::clone)
 }
 
-fn status(it: iso::Status) -> Option<Fact> {
-    let is_of_recall = it
+fn status(report: iso::Status) -> Option<Fact> {
+    let is_of_recall = report
         .original_name
         .as_ref()
         .is_some_and(|name| name.to_ascii_lowercase().starts_with("camt"));
-    let is_of_one = it.level == Level::Transaction;
-    let mut about = about(it.refs, it.money.map(|money| money.amount));
-    let news = match it.code.as_str() {
+    let is_of_one = report.level == Level::Transaction;
+    let mut about = about(report.refs, report.money.map(|money| money.amount));
+    let update = match report.code.as_str() {
         // The status of a recall is not that of its payout.
         "RJCT" if is_of_recall && is_of_one => {
             about.amount = None;
             return Some(Fact::Recall {
                 about,
                 state: RecallState::Refused,
-                reason: refused(it.reason).reason,
+                reason: rejection(report.reason).reason,
             });
         }
         code if is_of_recall && code != "RJCT" => return None,
-        "RCVD" | "ACTC" | "PATC" | "PDNG" | "ACWP" | "ACFW" => News::Received,
+        "RCVD" | "ACTC" | "PATC" | "PDNG" | "ACWP" | "ACFW" => BankStatus::Received,
         // The payee's name was verified, or cannot be.
-        "RCVC" | "RVNC" | "RVNA" => News::Received,
+        "RCVC" | "RVNC" | "RVNA" => BankStatus::Received,
         code @ ("RVNM" | "RVMC" | "RVCM") => {
             return Some(Fact::Odd(format!(
                 "the payee's bank reports that a name in {} differs from the account holder's ({code}). Check it, then \
@@ -238,14 +238,14 @@ fn status(it: iso::Status) -> Option<Fact> {
                 subject(&about)
             )));
         }
-        "ACCP" | "ACSP" | "ACWC" | "ACFC" | "ACPD" | "PART" => News::Accepted,
-        "ACSC" => News::Settled,
-        "ACCC" => News::Credited,
-        "RJCT" | "CANC" => News::Rejected(refused(it.reason)),
+        "ACCP" | "ACSP" | "ACWC" | "ACFC" | "ACPD" | "PART" => BankStatus::Accepted,
+        "ACSC" => BankStatus::Settled,
+        "ACCC" => BankStatus::Credited,
+        "RJCT" | "CANC" => BankStatus::Rejected(rejection(report.reason)),
         "" => {
             return Some(Fact::Odd(format!(
-                "the bank gives a reason ({}) for {}, but no status. {ASK_WHICH}",
-                refused(it.reason).reason,
+                "the bank gives a reason ({}) for {}, but no status. {UNIDENTIFIED_REMEDY}",
+                rejection(report.reason).reason,
                 subject(&about)
             )));
         }
@@ -257,34 +257,37 @@ fn status(it: iso::Status) -> Option<Fact> {
         }
     };
     if is_of_one {
-        return Some(Fact::Attempt { about, news });
+        return Some(Fact::Attempt {
+            about,
+            news: update,
+        });
     }
 
-    match (about.file, news) {
+    match (about.file, update) {
         // A bank that cannot parse a file does not know its id.
-        (None, News::Rejected(refused)) => Some(Fact::Odd(format!(
-            "the bank rejects a file without naming it ({}). {ASK_WHICH}",
-            refused.reason
+        (None, BankStatus::Rejected(rejection)) => Some(Fact::Odd(format!(
+            "the bank rejects a file without naming it ({}). {UNIDENTIFIED_REMEDY}",
+            rejection.reason
         ))),
         (None, _) => None,
-        (Some(id), mut news) => {
+        (Some(id), mut update) => {
             // If a whole file is rejected because of an account, that account is ours.
-            if let News::Rejected(refused) = &mut news
-                && refused.cause == Cause::Account
+            if let BankStatus::Rejected(rejection) = &mut update
+                && rejection.cause == Cause::Account
             {
-                refused.cause = Cause::Other;
+                rejection.cause = Cause::Other;
             }
-            Some(Fact::File { id, news })
+            Some(Fact::File { id, news: update })
         }
     }
 }
 
-fn returned(it: iso::Return) -> Fact {
-    let (back, original) = (it.returned, it.original);
+fn returned(payment: iso::Return) -> Fact {
+    let (back, original) = (payment.returned, payment.original);
     let about = About {
         returned: Some((back.amount, back.currency)),
-        returned_on: it.date,
-        ..about(it.refs, original.as_ref().map(|money| money.amount))
+        returned_on: payment.date,
+        ..about(payment.refs, original.as_ref().map(|money| money.amount))
     };
     match original {
         Some(original)
@@ -298,7 +301,7 @@ fn returned(it: iso::Return) -> Fact {
         }
         _ => Fact::Attempt {
             about,
-            news: News::Returned(refused(it.reason)),
+            news: BankStatus::Returned(rejection(payment.reason)),
         },
     }
 }

@@ -19,7 +19,7 @@ use ring::digest::{SHA256, digest};
 use std::io::{self, Read, Write};
 
 /// The remedy for a rejection that identifies no payout.
-pub(crate) const ASK_WHICH: &str = "Ask the bank which payouts it will not pay, and run `engine payouts resolve ID failed` or \
+pub(crate) const UNIDENTIFIED_REMEDY: &str = "Ask the bank which payouts it will not pay, and run `engine payouts resolve ID failed` or \
                                     `resolve-file ID withdrawn`";
 
 /// An attempt as it appears in a file.
@@ -43,16 +43,16 @@ impl Draft {
             Some((attempt, _)) => store::attempt(tables, *attempt)?.into_iter().collect(),
             None => tables.all(
                 select_attempts!("WHERE a.file = ?1 ORDER BY a.trace, a.id"),
-                [file.place],
+                [file.row_id],
                 Attempt::from_row,
             )?,
         };
         let first = attempts
             .first()
-            .and_then(|it| it.file)
+            .and_then(|attempt| attempt.file)
             .filter(|_| file.recalls.is_some());
         let item = |mut attempt: Attempt| {
-            let spec = store::ordered(tables, attempt.place())?.spec;
+            let spec = store::ordered(tables, attempt.payout_row_id())?.spec;
             let payee = attempt.more.payee.take().unwrap_or(spec.payee);
             let payee = if file.scheme.is_ach() {
                 store::corrected(tables, payee)?
@@ -70,7 +70,9 @@ impl Draft {
             .map(item)
             .collect::<Result<_, SqlError>>()?;
         Ok(Draft {
-            original: first.map(|place| store::file(tables, place)).transpose()?,
+            original: first
+                .map(|row_id| store::file(tables, row_id))
+                .transpose()?,
             file,
             items,
         })
@@ -106,7 +108,7 @@ pub fn hash(bytes: &[u8]) -> String {
 }
 
 /// A parsed bank response.
-pub struct Heard {
+pub struct ParsedResponse {
     pub format: String,
     pub facts: Vec<Fact>,
     /// The errors of skipped records.
@@ -115,7 +117,7 @@ pub struct Heard {
 
 /// A parsed file from a bank.
 pub enum Response {
-    Facts(Heard),
+    Facts(ParsedResponse),
     /// Statements, which go to the bank book.
     Statements(Vec<File>),
 }
@@ -132,7 +134,7 @@ pub fn read(bytes: &[u8]) -> Result<Response, String> {
         .map_err(|error| error.to_string())
 }
 
-fn read_facts(bytes: &[u8]) -> Result<Heard, String> {
+fn read_facts(bytes: &[u8]) -> Result<ParsedResponse, String> {
     match bytes {
         [b'P', b'K', 3, 4, ..] | [0x1F, 0x8B, ..] => {
             Err("it is an archive without statements: unpack it first".to_owned())

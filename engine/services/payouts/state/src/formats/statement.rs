@@ -1,6 +1,6 @@
 //! Converts the lines of bank statements.
 
-use super::iso::refused;
+use super::iso::rejection;
 use crate::fact::{Balance, Balances, Fact, Line};
 use holdfast_bank_state::{
     participant::Offer,
@@ -26,7 +26,7 @@ pub fn to_line(offer: &Offer<'_>, account: &str, currency: Currency) -> Line {
         currency,
         is_notification: offer.is_provisional,
         is_charge: line.is_charge,
-        returned: returned.map(refused),
+        returned: returned.map(rejection),
         ends: line.end_to_end.clone(),
         file: line.batch.clone(),
         name: line.name.clone(),

@@ -57,7 +57,7 @@ pub enum Mark {
     /// A statement has a debit that refers to the attempt but does not match it.
     Suspect = 1024,
     /// The attempt is waiting for an operator: it failed the check, or has a `rejection`.
-    Held = 2048,
+    OnHold = 2048,
     /// An operator has resolved the attempt since the last debit that made it `Suspect`.
     Overruled = 4096,
 }
@@ -159,7 +159,7 @@ impl Attempt {
         })
     }
 
-    pub fn place(&self) -> i64 {
+    pub fn payout_row_id(&self) -> i64 {
         self.id / SPAN
     }
 
@@ -268,10 +268,10 @@ pub fn attempt(tables: Reader<'_>, id: i64) -> Result<Option<Attempt>, SqlError>
 }
 
 /// Reads the attempts of the payout with this row id, oldest first.
-pub fn attempts_of(tables: Reader<'_>, place: i64) -> Result<Vec<Attempt>, SqlError> {
+pub fn attempts_of(tables: Reader<'_>, row_id: i64) -> Result<Vec<Attempt>, SqlError> {
     tables.all(
         select_attempts!("WHERE a.id BETWEEN ?1 * 16 AND ?1 * 16 + 15 ORDER BY a.id"),
-        [place],
+        [row_id],
         Attempt::from_row,
     )
 }
@@ -310,12 +310,12 @@ pub fn waiting(
 }
 
 /// Reads a held attempt that blocks a file from being sent.
-pub fn held_in_file(tables: Reader<'_>, file: i64) -> Result<Option<Attempt>, SqlError> {
+pub fn on_hold_in_file(tables: Reader<'_>, file: i64) -> Result<Option<Attempt>, SqlError> {
     let sql = select_attempts!("WHERE a.file = ?1 AND a.status = 3 AND a.marks & 2048 LIMIT 1");
     tables.first(sql, [file], Attempt::from_row)
 }
 
-pub fn place_of(tables: Reader<'_>, code: &str) -> Result<Option<i64>, SqlError> {
+pub fn row_id_of(tables: Reader<'_>, code: &str) -> Result<Option<i64>, SqlError> {
     tables.first(
         "SELECT place FROM payouts_orders WHERE code = ?1",
         [code],
@@ -327,13 +327,13 @@ pub fn attempt_by_end_to_end(tables: Reader<'_>, text: &str) -> Result<Option<At
     let Some((code, number)) = ids::split_end_to_end(text) else {
         return Ok(None);
     };
-    place_of(tables, &code)?.map_or(Ok(None), |place| attempt(tables, place * SPAN + number))
+    row_id_of(tables, &code)?.map_or(Ok(None), |row_id| attempt(tables, row_id * SPAN + number))
 }
 
-pub fn ordered(tables: Reader<'_>, place: i64) -> Result<Ordered, SqlError> {
+pub fn ordered(tables: Reader<'_>, row_id: i64) -> Result<Ordered, SqlError> {
     tables.one(
         "SELECT body, list FROM payouts_orders WHERE place = ?1",
-        [place],
+        [row_id],
         |row| {
             Ok(Ordered {
                 list: row.get(1)?,
@@ -345,11 +345,13 @@ pub fn ordered(tables: Reader<'_>, place: i64) -> Result<Ordered, SqlError> {
 
 /// Finds a payout's current attempt, by the payout id or the end-to-end id of any attempt.
 pub fn find(tables: Reader<'_>, name: &str) -> Applied<Attempt> {
-    let place = match place_of(tables, &ids::code(name))? {
-        None => attempt_by_end_to_end(tables, name)?.map(|attempt| attempt.place()),
-        place => place,
+    let row_id = match row_id_of(tables, &ids::code(name))? {
+        None => attempt_by_end_to_end(tables, name)?.map(|attempt| attempt.payout_row_id()),
+        row_id => row_id,
     };
-    let attempts = place.map(|place| attempts_of(tables, place)).transpose()?;
+    let attempts = row_id
+        .map(|row_id| attempts_of(tables, row_id))
+        .transpose()?;
     let found = attempts
         .into_iter()
         .flatten()

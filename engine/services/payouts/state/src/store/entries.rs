@@ -117,7 +117,7 @@ pub struct Entry {
     pub amount: i64,
     pub currency: Currency,
     pub attempt: Option<i64>,
-    pub is_refused: bool,
+    pub is_rejected: bool,
 }
 
 impl Entry {
@@ -147,7 +147,7 @@ impl Entry {
                 .parse()
                 .map_err(SqlError::InvalidColumnName)?,
             attempt: row.get(8)?,
-            is_refused: row.get(9)?,
+            is_rejected: row.get(9)?,
         })
     }
 }

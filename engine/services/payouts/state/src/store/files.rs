@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct FileRow {
     #[serde(skip)]
-    pub place: i64,
+    pub row_id: i64,
     pub id: String,
     pub state: FileState,
     /// The time of the last state change.
@@ -50,7 +50,7 @@ pub struct FileRow {
 impl FileRow {
     pub fn from_row(row: &Row<'_>) -> Result<FileRow, SqlError> {
         Ok(FileRow {
-            place: row.get(0)?,
+            row_id: row.get(0)?,
             ..column(row, 1)?
         })
     }
@@ -70,7 +70,7 @@ impl FileRow {
         let awaits_debit = self.recalls.is_none() && (self.payouts > 1 || self.scheme.is_ach());
         let sql =
             "INSERT INTO payouts_files (id, state, awaits_debit, body) VALUES (?1, ?2, ?3, ?4)";
-        self.place = change.insert(
+        self.row_id = change.insert(
             sql,
             params![self.id, self.state as i64, awaits_debit, json(self)],
         )?;
@@ -81,7 +81,7 @@ impl FileRow {
         change
             .execute(
                 "UPDATE payouts_files SET state = ?2, body = ?3 WHERE place = ?1",
-                params![self.place, self.state as i64, json(self)],
+                params![self.row_id, self.state as i64, json(self)],
             )
             .map(drop)
     }
@@ -102,10 +102,10 @@ impl FileRow {
     }
 }
 
-pub fn file(tables: Reader<'_>, place: i64) -> Result<FileRow, SqlError> {
+pub fn file(tables: Reader<'_>, row_id: i64) -> Result<FileRow, SqlError> {
     tables.one(
         "SELECT place, body FROM payouts_files WHERE place = ?1",
-        [place],
+        [row_id],
         FileRow::from_row,
     )
 }
@@ -138,10 +138,10 @@ pub fn files_in(
 }
 
 /// Reads the compressed content of a written file.
-pub fn content(tables: Reader<'_>, place: i64) -> Result<Option<Vec<u8>>, SqlError> {
+pub fn content(tables: Reader<'_>, row_id: i64) -> Result<Option<Vec<u8>>, SqlError> {
     tables.first(
         "SELECT deflated FROM payouts_contents WHERE file = ?1",
-        [place],
+        [row_id],
         |row| row.get(0),
     )
 }

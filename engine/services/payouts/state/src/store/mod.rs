@@ -7,7 +7,7 @@ mod files;
 pub use crate::select_attempts;
 pub use attempts::{
     Attempt, Mark, More, Ordered, Waiting, attempt, attempt_by_end_to_end, attempts_of, find,
-    held_in_file, ordered, place_of, waiting,
+    on_hold_in_file, ordered, row_id_of, waiting,
 };
 pub use entries::{Book, Entry, Step, entries};
 pub(crate) use files::file_by_id;
@@ -39,7 +39,7 @@ pub mod kind {
     /// The row ids of the latest payouts with the same key from `check::bill_keys`.
     pub const BILL: &str = "bill";
     /// The reason why an attempt is held, keyed by attempt id.
-    pub const HELD: &str = "held";
+    pub const HOLD_REASON: &str = "held";
 }
 
 /// States of a statement line. `SUSPECT` refers to a payout or file but does not match it; `FOREIGN` is any other

@@ -21,7 +21,7 @@ pub use records::{
 
 pub(crate) use payee::with_payee;
 #[doc(hidden)]
-pub use payee::{check_id, tidy, tidy_text};
+pub use payee::{check_id, normalize_field, normalize_text};
 
 use serde::Serialize;
 

@@ -70,31 +70,31 @@ with_payee! {
 
 impl Payee {
     /// Validates and normalizes each field. Empty strings are kept.
-    pub fn tidied(mut self) -> Result<Payee, String> {
-        tidy("iban", &mut self.iban, banking::iban)?;
-        tidy("bic", &mut self.bic, banking::bic)?;
-        tidy("routing", &mut self.routing, banking::routing)?;
-        tidy(
+    pub fn normalized(mut self) -> Result<Payee, String> {
+        normalize_field("iban", &mut self.iban, banking::iban)?;
+        normalize_field("bic", &mut self.bic, banking::bic)?;
+        normalize_field("routing", &mut self.routing, banking::routing)?;
+        normalize_field(
             "account_number",
             &mut self.account_number,
             banking::account_number,
         )?;
-        tidy("country", &mut self.country, |text| {
+        normalize_field("country", &mut self.country, |text| {
             match text.len() == 2 && text.bytes().all(|b| b.is_ascii_alphabetic()) {
                 true => Ok(text.to_ascii_uppercase()),
                 false => Err(format!("`{text}` is not a valid country code such as DE")),
             }
         })?;
-        self.tidied_texts()
+        self.normalized_texts()
     }
 
     /// Validates and normalizes only the name and the address.
-    pub fn tidied_texts(mut self) -> Result<Payee, String> {
-        tidy("name", &mut self.name, tidy_text)?;
-        tidy("street", &mut self.street, tidy_text)?;
-        tidy("postcode", &mut self.postcode, tidy_text)?;
-        tidy("town", &mut self.town, tidy_text)?;
-        tidy("region", &mut self.region, tidy_text)?;
+    pub fn normalized_texts(mut self) -> Result<Payee, String> {
+        normalize_field("name", &mut self.name, normalize_text)?;
+        normalize_field("street", &mut self.street, normalize_text)?;
+        normalize_field("postcode", &mut self.postcode, normalize_text)?;
+        normalize_field("town", &mut self.town, normalize_text)?;
+        normalize_field("region", &mut self.region, normalize_text)?;
         let name = self.name.as_deref().unwrap_or_default();
         let readable = holdfast_money::text::latin(name);
         let is_lost = readable.matches('?').count() > name.matches('?').count();
@@ -187,7 +187,7 @@ impl Payee {
 
 /// Validates and normalizes a field, unless it is missing or empty. The error names the field.
 #[doc(hidden)]
-pub fn tidy(
+pub fn normalize_field(
     name: &str,
     member: &mut Option<String>,
     check: impl FnOnce(&str) -> Result<String, String>,
@@ -195,7 +195,7 @@ pub fn tidy(
     if let Some(text) = member {
         *text = match text.trim() {
             "" => String::new(),
-            text => check(text).map_err(|why| format!("`{name}`: {why}"))?,
+            text => check(text).map_err(|reason| format!("`{name}`: {reason}"))?,
         };
     }
     Ok(())
@@ -203,7 +203,7 @@ pub fn tidy(
 
 /// Collapses text to a single line, and checks its length.
 #[doc(hidden)]
-pub fn tidy_text(text: &str) -> Result<String, String> {
+pub fn normalize_text(text: &str) -> Result<String, String> {
     let words = text.split(|letter: char| letter.is_whitespace() || letter.is_control());
     let line = words
         .filter(|word| !word.is_empty())

@@ -1,6 +1,6 @@
 //! Configuration records for payouts: our accounts, their rails, recipients, rules and webhooks.
 
-use super::{Amount, Payee, Status, tidy, tidy_text, with_payee};
+use super::{Amount, Payee, Status, normalize_field, normalize_text, with_payee};
 use holdfast_banking::{Calendar, TimeOfDay};
 use holdfast_money::{Currency, Date};
 use holdfast_secrets::webhook;
@@ -77,10 +77,10 @@ impl Record for Account {
                 )),
             }
         };
-        tidy("company_id", &mut self.company_id, ach_id)?;
-        tidy("origin", &mut self.origin, ach_id)?;
-        tidy("bank_name", &mut self.bank_name, tidy_text)?;
-        self.payee().tidied().map(|payee| self.set_payee(payee))
+        normalize_field("company_id", &mut self.company_id, ach_id)?;
+        normalize_field("origin", &mut self.origin, ach_id)?;
+        normalize_field("bank_name", &mut self.bank_name, normalize_text)?;
+        self.payee().normalized().map(|payee| self.set_payee(payee))
     }
 }
 
@@ -193,7 +193,7 @@ impl Record for Rail {
     }
 
     fn tidy(&mut self) -> Result<(), String> {
-        tidy("description", &mut self.description, |text| {
+        normalize_field("description", &mut self.description, |text| {
             match text.len() <= 10
                 && text.contains(char::is_alphanumeric)
                 && text.bytes().all(|byte| (b' '..=b'~').contains(&byte))
@@ -283,7 +283,7 @@ impl Record for Recipient {
     }
 
     fn tidy(&mut self) -> Result<(), String> {
-        self.payee().tidied().map(|payee| self.set_payee(payee))
+        self.payee().normalized().map(|payee| self.set_payee(payee))
     }
 }
 
@@ -368,14 +368,14 @@ impl Record for Webhook {
     }
 
     fn tidy(&mut self) -> Result<(), String> {
-        tidy("url", &mut self.url, |text| {
+        normalize_field("url", &mut self.url, |text| {
             let url = url::Url::parse(text)
                 .ok()
                 .filter(|url| matches!(url.scheme(), "http" | "https"));
             url.map(String::from)
                 .ok_or("it must be a URL such as https://example.org/hooks".to_owned())
         })?;
-        tidy("secret", &mut self.secret, |text| {
+        normalize_field("secret", &mut self.secret, |text| {
             webhook::key(text)
                 .map(|_| text.to_owned())
                 .ok_or("it must be whsec_ followed by at least 24 bytes in Base64".to_owned())

@@ -85,14 +85,14 @@ impl CharacterFilter {
                     _ => None,
                 }
             }
-            CharacterFilter::Html(kept) => {
-                tag(text, kept).map(|(length, gap)| (length, gap.into()))
+            CharacterFilter::Html(preserved) => {
+                tag(text, preserved).map(|(length, gap)| (length, gap.into()))
             }
         }
     }
 }
 
-fn tag(text: &str, kept: &[String]) -> Option<(usize, &'static str)> {
+fn tag(text: &str, preserved: &[String]) -> Option<(usize, &'static str)> {
     let inner = text.strip_prefix('<').filter(|inner| {
         inner.starts_with(|letter: char| letter.is_ascii_alphabetic() || "/!?".contains(letter))
     })?;
@@ -102,7 +102,12 @@ fn tag(text: &str, kept: &[String]) -> Option<(usize, &'static str)> {
         .next()?;
     let small = name.to_ascii_lowercase();
     let end = match small.as_str() {
-        _ if kept.iter().any(|kept| kept.eq_ignore_ascii_case(name)) => return None,
+        _ if preserved
+            .iter()
+            .any(|preserved| preserved.eq_ignore_ascii_case(name)) =>
+        {
+            return None;
+        }
         _ if inner.starts_with("!--") => "-->".to_owned(),
         "script" | "style" if !inner.starts_with('/') => format!("</{name}>"),
         _ => {
@@ -134,7 +139,7 @@ fn cut_within(
     filters: &[CharacterFilter],
     tokenizer: &Tokenizer,
     text: &str,
-    most: usize,
+    limit: usize,
 ) -> Tokens {
     let Some((filter, others)) = filters.split_first() else {
         return tokenizer.cut(text);
@@ -147,7 +152,7 @@ fn cut_within(
         }
         _ => None,
     };
-    while at < text.len() && changed.len() < most {
+    while at < text.len() && changed.len() < limit {
         if let Some((matches, replacement)) = &mut matches
             && let Some(found) = matches.next_if(|found| found.get_match().start() == at)
         {
@@ -164,7 +169,7 @@ fn cut_within(
         origins.resize(changed.len(), (at as u32, (at + length) as u32));
         at += length;
     }
-    let mut tokens = cut_within(others, tokenizer, &changed, most);
+    let mut tokens = cut_within(others, tokenizer, &changed, limit);
     tokens.has_overflown |= at < text.len();
     for token in &mut tokens.list {
         let origins = &origins[token.bytes()];

@@ -42,7 +42,7 @@ pub(super) struct Delimiter {
 }
 
 /// A term to emit, with its byte range in the word.
-type Piece = (String, Range<usize>);
+type Fragment = (String, Range<usize>);
 
 fn read_class(rule: &str) -> Option<(char, Class)> {
     let (letter, class) = rule.rsplit_once("=>")?;
@@ -153,7 +153,7 @@ impl Delimiter {
     }
 
     /// Returns the alternative sequences of terms for a word. In each, a term has the index of its position.
-    fn alternatives(&self, word: &str, parts: &[Range<usize>]) -> Vec<Vec<(u32, Piece)>> {
+    fn alternatives(&self, word: &str, parts: &[Range<usize>]) -> Vec<Vec<(u32, Fragment)>> {
         let joined = |run: &[Range<usize>]| {
             (
                 run.iter().map(|part| &word[part.clone()]).collect(),
@@ -165,7 +165,7 @@ impl Delimiter {
         };
         let (mut split, mut catenated) = (Vec::new(), Vec::new());
         let mut position = 0;
-        for run in parts.chunk_by(|one, next| is_number(one) == is_number(next)) {
+        for run in parts.chunk_by(|previous, next| is_number(previous) == is_number(next)) {
             let handling = if is_number(&run[0]) {
                 self.numbers
             } else {
@@ -174,7 +174,7 @@ impl Delimiter {
             let emitted = run
                 .iter()
                 .filter(|_| handling.are_emitted || parts.len() == 1);
-            let emitted: Vec<(u32, Piece)> = (position..)
+            let emitted: Vec<(u32, Fragment)> = (position..)
                 .zip(emitted.map(|part| joined(std::slice::from_ref(part))))
                 .collect();
             if handling.are_joined && (run.len() > 1 || emitted.is_empty()) {
@@ -207,7 +207,10 @@ impl Delimiter {
     pub fn apply(&self, tokens: &mut Tokens) {
         let old = tokens.take();
         let mut shift = 0_i32;
-        for stacked in old.list.chunk_by(|one, next| one.position == next.position) {
+        for stacked in old
+            .list
+            .chunk_by(|previous, next| previous.position == next.position)
+        {
             let position = stacked[0].position.saturating_add_signed(shift);
             let widths = stacked.iter().map(|token| {
                 self.emit(
@@ -235,7 +238,8 @@ impl Delimiter {
         }
 
         let alternatives = self.alternatives(word, &parts);
-        let width = |sequence: &Vec<(u32, Piece)>| sequence.last().map_or(0, |(step, _)| step + 1);
+        let width =
+            |sequence: &Vec<(u32, Fragment)>| sequence.last().map_or(0, |(step, _)| step + 1);
         let longest = alternatives.iter().map(width).max().unwrap_or(0);
         let has_offsets = self.adjusts_offsets && token.bytes().len() == word.len();
         let mut emitted = Vec::new();

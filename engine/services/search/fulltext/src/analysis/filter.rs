@@ -87,7 +87,7 @@ pub(super) enum Filter {
 /// Whether the original token is kept alongside the tokens derived from it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Original {
-    Kept,
+    Preserved,
     Dropped,
 }
 
@@ -109,7 +109,7 @@ impl Filter {
     /// Parses a filter definition. `before` holds the preceding analysis steps.
     pub fn read(kind: &str, options: &Options<'_>, before: &Analyzer) -> Result<Filter, String> {
         let original = || {
-            let choices = [("true", Original::Kept), ("false", Original::Dropped)];
+            let choices = [("true", Original::Preserved), ("false", Original::Dropped)];
             options
                 .choice("preserve_original", &choices)
                 .map(|choice| choice.unwrap_or(Original::Dropped))
@@ -183,12 +183,12 @@ impl Filter {
 
     fn stop(options: &Options<'_>, edition: Edition) -> Result<Filter, String> {
         let ignores_case = options.flag("ignore_case")?.unwrap_or(false);
-        let given = match options.get("stopwords") {
+        let configured = match options.get("stopwords") {
             Some(_) => options.texts("stopwords")?,
             None => vec!["_english_".to_owned()],
         };
         let (mut languages, mut words) = (Vec::new(), BTreeSet::new());
-        for word in given {
+        for word in configured {
             match word
                 .strip_prefix('_')
                 .and_then(|word| word.strip_suffix('_'))
@@ -278,9 +278,9 @@ impl Filter {
                 tokens.map(|term| lowercase(&term.replace('I', "ı")).into())
             }
             Filter::Fold(original) => {
-                let mut folder = AsciiFoldingFilter.transform(RawTokenizer::default());
+                let mut directory = AsciiFoldingFilter.transform(RawTokenizer::default());
                 tokens.expand(*original, |term, add| {
-                    folder
+                    directory
                         .token_stream(term)
                         .process(&mut |folded| add(&folded.text))
                 });
@@ -422,10 +422,10 @@ impl Tokens {
         mut make: impl FnMut(&str, &mut dyn FnMut(&str)),
     ) {
         for (term, token) in self.take().iter() {
-            let mut is_missing = original == Original::Kept;
-            make(term, &mut |made| {
-                is_missing &= made != term;
-                self.push(made, *token);
+            let mut is_missing = original == Original::Preserved;
+            make(term, &mut |derived| {
+                is_missing &= derived != term;
+                self.push(derived, *token);
             });
             if is_missing {
                 self.push(term, *token);

@@ -13,7 +13,7 @@ mod tokenizer;
 use crate::edition::Edition;
 use characters::CharacterFilter;
 use filter::Filter;
-use holdfast_lucene::{Analysis, Place, Wording};
+use holdfast_lucene::{Analysis, TermSlot, Wording};
 pub(crate) use named::Analyzers;
 use std::ops::Range;
 use tokenizer::Tokenizer;
@@ -99,12 +99,12 @@ impl Tokens {
 
     /// Removes and returns all tokens, so that a filter can push new ones.
     fn take(&mut self) -> Tokens {
-        let room = Tokens {
+        let empty = Tokens {
             terms: String::with_capacity(self.terms.len()),
             list: Vec::with_capacity(self.list.len()),
             has_overflown: self.has_overflown,
         };
-        std::mem::replace(self, room)
+        std::mem::replace(self, empty)
     }
 }
 
@@ -148,11 +148,12 @@ impl PartialEq for Analyzer {
 }
 
 impl Analysis for Analyzer {
-    fn places(&self, text: &str) -> Vec<Place> {
+    fn places(&self, text: &str) -> Vec<TermSlot> {
         let tokens = self.run(text);
         let begin = |token: &Token| token.position - token.step;
-        let goes_on =
-            |one: &Token, next: &Token| one.wording == next.wording && one.step < next.step;
+        let goes_on = |previous: &Token, next: &Token| {
+            previous.wording == next.wording && previous.step < next.step
+        };
         let wording = |run: &[Token]| Wording {
             terms: run
                 .iter()
@@ -160,11 +161,13 @@ impl Analysis for Analyzer {
                 .collect(),
             slack: run[0].slack,
         };
-        let places = tokens.list.chunk_by(|one, next| begin(one) == begin(next));
-        places
-            .map(|place| Place {
-                position: begin(&place[0]),
-                wordings: place.chunk_by(goes_on).map(wording).collect(),
+        let groups = tokens
+            .list
+            .chunk_by(|previous, next| begin(previous) == begin(next));
+        groups
+            .map(|group| TermSlot {
+                position: begin(&group[0]),
+                wordings: group.chunk_by(goes_on).map(wording).collect(),
             })
             .collect()
     }

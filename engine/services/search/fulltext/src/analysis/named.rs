@@ -156,10 +156,10 @@ impl Analyzers {
     fn later_built_in(&self, kind: &str, options: &Options<'_>) -> Result<Option<Value>, String> {
         let stop = |default: &str| json!({"type": "stop", "stopwords": options.get("stopwords").unwrap_or(&default.into())});
         let step = |kind: &str, keys: &[&'static str]| {
-            let given = keys
+            let present = keys
                 .iter()
                 .filter_map(|key| Some((*key, options.get(key)?.clone())));
-            given.chain([("type", kind.into())]).collect::<Value>()
+            present.chain([("type", kind.into())]).collect::<Value>()
         };
         let has = |keys: &[&'static str]| keys.iter().any(|key| options.get(key).is_some());
         let (tokenizer, filters) = match kind {

@@ -184,7 +184,7 @@ impl Rewrite {
                 let original = if options.flag("preserve_original")? == Some(false) {
                     Original::Dropped
                 } else {
-                    Original::Kept
+                    Original::Preserved
                 };
                 Rewrite::Capture(patterns.collect::<Result<_, _>>()?, original)
             }
@@ -279,7 +279,7 @@ fn capture(patterns: &[Regex], original: Original, term: &str, add: &mut dyn FnM
     }
     groups.retain(|group| original == Original::Dropped || group.len() < term.len());
     groups.sort_by_key(|group| group.start());
-    if original == Original::Kept || groups.is_empty() {
+    if original == Original::Preserved || groups.is_empty() {
         add(term);
     }
     groups.iter().for_each(|group| add(group.as_str()));
@@ -449,7 +449,7 @@ pub(super) fn uninflected(word: &str) -> String {
         return word.to_owned();
     };
     match *stem.as_bytes() {
-        [.., _, _, one, last] if one == last && !b"aeiolszf".contains(&last) => {
+        [.., _, _, previous, last] if previous == last && !b"aeiolszf".contains(&last) => {
             stem[..stem.len() - 1].to_owned()
         }
         [.., b'a', b't'] if !stem.ends_with("eat") && !stem.ends_with("oat") => format!("{stem}e"),

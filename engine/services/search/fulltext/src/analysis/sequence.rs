@@ -106,7 +106,10 @@ impl Sequence {
                 let old = tokens.take();
                 let mut seen = BTreeSet::new();
                 let mut removed = 0;
-                for stacked in old.list.chunk_by(|one, next| one.position == next.position) {
+                for stacked in old
+                    .list
+                    .chunk_by(|previous, next| previous.position == next.position)
+                {
                     let count = tokens.list.len();
                     for token in stacked {
                         if seen.insert((
@@ -229,10 +232,9 @@ fn bigrams(scripts: &[&str], keeps_single: bool, tokens: &mut Tokens) {
             .is_some_and(|script| scripts.contains(&script))
     };
     let mut shift = 0_i32;
-    for run in old
-        .list
-        .chunk_by(|one, next| one.written.1 == next.written.0 && is_paired(one) && is_paired(next))
-    {
+    for run in old.list.chunk_by(|previous, next| {
+        previous.written.1 == next.written.0 && is_paired(previous) && is_paired(next)
+    }) {
         let position = run[0]
             .position
             .saturating_add_signed(shift)
@@ -258,12 +260,12 @@ fn bigrams(scripts: &[&str], keeps_single: bool, tokens: &mut Tokens) {
             );
         }
         let emits_single = keeps_single || letters.len() == 1;
-        for (place, position) in (0..letters.len()).zip(position..) {
+        for (index, position) in (0..letters.len()).zip(position..) {
             for gram in emits_single
                 .then_some(1)
                 .into_iter()
                 .chain([2])
-                .filter_map(|size| letters.get(place..place + size))
+                .filter_map(|size| letters.get(index..index + size))
             {
                 let written = (gram[0].1.0, gram[gram.len() - 1].1.1);
                 tokens.push(

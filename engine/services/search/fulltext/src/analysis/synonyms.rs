@@ -32,7 +32,7 @@ impl Synonyms {
             let side = |text| {
                 wordings(text, before).map_err(|fault| format!("synonym rule [{rule}] {fault}"))
             };
-            let (found, made) = match rule.split_once("=>") {
+            let (found, replacements) = match rule.split_once("=>") {
                 Some((left, right)) => (side(left)?, side(right)?),
                 None if expands => (side(rule)?, side(rule)?),
                 None => (side(rule)?, side(rule)?.into_iter().take(1).collect()),
@@ -44,7 +44,7 @@ impl Synonyms {
                     .or_default()
                     .entry(words)
                     .or_default();
-                known.extend(made.iter().cloned());
+                known.extend(replacements.iter().cloned());
                 known.sort();
                 known.dedup();
             }
@@ -58,14 +58,14 @@ impl Synonyms {
         while let Some(first) = rest.first() {
             let position = first.position.saturating_add_signed(shift).max(first.step);
             let is_here = |words: &Words| {
-                let here = rest
+                let upcoming = rest
                     .iter()
                     .take(words.len())
                     .map(|token| (token.position.wrapping_sub(first.position), old.term(token)));
-                here.eq(words.iter().map(|(step, term)| (*step, term.as_str())))
+                upcoming.eq(words.iter().map(|(step, term)| (*step, term.as_str())))
             };
             // In sorted order, the longest match comes last.
-            let Some((found, made)) = self
+            let Some((found, replacements)) = self
                 .0
                 .get(old.term(first))
                 .and_then(|rules| rules.iter().rfind(|(words, _)| is_here(words)))
@@ -74,12 +74,12 @@ impl Synonyms {
                 rest = &rest[1..];
                 continue;
             };
-            let longest = made.iter().map(width).max().unwrap_or(1);
+            let longest = replacements.iter().map(width).max().unwrap_or(1);
             let written = (
                 first.written.0,
                 rest[found.len() - 1].written.1.max(first.written.1),
             );
-            for (wording, words) in (1..).zip(made) {
+            for (wording, words) in (1..).zip(replacements) {
                 for &(step, ref term) in words {
                     tokens.push(
                         term,

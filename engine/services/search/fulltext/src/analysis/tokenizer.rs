@@ -44,7 +44,7 @@ fn built_in(pattern: &str) -> Regex {
 /// Whether emoji are words.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Emoji {
-    Kept,
+    Preserved,
     Dropped,
 }
 
@@ -75,26 +75,26 @@ pub(super) enum Tokenizer {
 /// N-gram settings, with lengths in characters.
 #[derive(Clone, Copy)]
 pub(super) struct Grams {
-    least: usize,
-    most: usize,
+    min: usize,
+    max: usize,
     /// The number of leading positions at which n-grams may start.
     starts: usize,
 }
 
 impl Grams {
     pub fn read(kind: &str, options: &Options<'_>) -> Result<Grams, String> {
-        let (least, most) = (
+        let (min, max) = (
             options.count("min_gram")?.unwrap_or(1),
             options.count("max_gram")?.unwrap_or(2),
         );
-        if least == 0 || least > most || most > MAX_WORD {
+        if min == 0 || min > max || max > MAX_WORD {
             return Err(format!(
                 "[{kind}] requires 1 <= min_gram <= max_gram <= {MAX_WORD}"
             ));
         }
         Ok(Grams {
-            least,
-            most,
+            min,
+            max,
             starts: if kind == "ngram" { usize::MAX } else { 1 },
         })
     }
@@ -105,8 +105,8 @@ impl Grams {
             .flat_map(move |(begin, _)| {
                 let lasts = word[begin..]
                     .char_indices()
-                    .take(self.most)
-                    .skip(self.least - 1);
+                    .take(self.max)
+                    .skip(self.min - 1);
                 lasts.map(move |(last, letter)| begin..begin + last + letter.len_utf8())
             })
     }
@@ -133,7 +133,7 @@ impl Tokenizer {
         Ok(match kind {
             "standard" if edition >= Edition::Version22 => {
                 options.choice("max_token_length", &[("255", ())])?;
-                Tokenizer::Standard(Emoji::Kept)
+                Tokenizer::Standard(Emoji::Preserved)
             }
             "standard" => Tokenizer::Standard(Emoji::Dropped),
             "thai" if has_all_options => Tokenizer::Thai,
@@ -299,11 +299,11 @@ fn words_around(
 ) {
     let mut start = 0;
     for found in pattern.find_iter(text) {
-        words(text, start..found.start(), Emoji::Kept, tokens);
+        words(text, start..found.start(), Emoji::Preserved, tokens);
         special(found.range(), tokens);
         start = found.end();
     }
-    words(text, start..text.len(), Emoji::Kept, tokens);
+    words(text, start..text.len(), Emoji::Preserved, tokens);
 }
 
 fn is_symbol(letter: char) -> bool {

@@ -87,7 +87,7 @@ impl Definition {
         let mut prepare = |number: usize, mut document: Prepared| {
             let own = &entries[entries.partition_point(|entry| entry.object < number)..];
             let own = &own[..own.partition_point(|entry| entry.object == number)];
-            for values in own.chunk_by(|one, next| one.slot == next.slot) {
+            for values in own.chunk_by(|previous, next| previous.slot == next.slot) {
                 let field = &self.fields[values[0].slot];
                 let added = match field.kind {
                     _ if !field.is_indexed => Ok(()),
@@ -98,7 +98,7 @@ impl Definition {
                     Kind::Keyword | Kind::Completion => add_keywords(field, values, &mut document),
                     _ => add_numbers(field, values, &mut document),
                 };
-                added.map_err(|fault| refused(field, &fault))?;
+                added.map_err(|fault| rejection_message(field, &fault))?;
             }
             if let Some(level) = flat.objects[number].level {
                 document.add_number(level, Number::Whole(flat.objects[number].offset.into()));
@@ -154,12 +154,14 @@ impl Definition {
                 ("null", None) => continue,
                 ("null", Some(text)) => text.into(),
                 (json, _) if !field.coerces && json.starts_with('"') => {
-                    return Err(refused(
+                    return Err(rejection_message(
                         field,
                         "the value is a string, but [coerce] is disabled",
                     ));
                 }
-                _ => scalar.text().map_err(|fault| refused(field, &fault))?,
+                _ => scalar
+                    .text()
+                    .map_err(|fault| rejection_message(field, &fault))?,
             };
 
             let copies = field
@@ -169,7 +171,7 @@ impl Definition {
             for target in copies.chain([field]) {
                 for level in [&target.level].into_iter().chain(&target.included_in) {
                     let outside = || {
-                        refused(
+                        rejection_message(
                             target,
                             "the value is outside the nested object that contains the field",
                         )
@@ -189,7 +191,7 @@ impl Definition {
         for field in weighted.into_iter().map(|slot| &self.fields[slot]) {
             let first = entries.len();
             add_weighted(field, flat.objects[0].json, &mut entries)
-                .map_err(|fault| refused(field, &fault))?;
+                .map_err(|fault| rejection_message(field, &fault))?;
             let inputs = entries[first..].to_vec();
             for slot in field
                 .subfields
@@ -206,7 +208,7 @@ impl Definition {
     }
 }
 
-fn refused(field: &Field, fault: &str) -> String {
+fn rejection_message(field: &Field, fault: &str) -> String {
     format!(
         "failed to parse field [{}] of type [{}]: {fault}",
         field.name,

@@ -119,12 +119,12 @@ impl Definition {
                     .filter_map(Value::as_str)
                     .any(|pattern| fits(pattern, text))
             };
-            let wanted = [
+            let conditions = [
                 ("match_mapping_type", kind),
                 ("match", name),
                 ("path_match", path),
             ];
-            wanted
+            conditions
                 .iter()
                 .all(|(key, text)| template[key].is_null() || names(key, text))
                 && !names("unmatch", name)

@@ -79,7 +79,8 @@ impl Relation {
 }
 
 fn hex(code: u128) -> String {
-    let digit = |place: u32| char::from(b"0123456789abcdef"[(code >> (4 * place)) as usize & 15]);
+    let digit =
+        |position: u32| char::from(b"0123456789abcdef"[(code >> (4 * position)) as usize & 15]);
     (0..32).rev().map(digit).collect()
 }
 
@@ -175,7 +176,7 @@ impl Field {
             (Encoding::Ip, Key::Text(text)) => parse_hex(text)
                 .map(|code| Ipv6Addr::from(code).to_canonical().to_string())
                 .into(),
-            (_, Key::Whole(whole)) => (*whole).into(),
+            (_, Key::Whole(integer)) => (*integer).into(),
             (_, Key::Real(real)) => (*real).into(),
             (_, Key::Text(text)) => text.as_str().into(),
             (_, Key::Missing) => Value::Null,
@@ -195,12 +196,12 @@ impl Field {
     /// Parses a document's value for a numeric field with an encoding.
     pub(super) fn encoded_number(&self, text: &str) -> Result<Number, String> {
         let out_of_range = |_| format!("[{}] is out of range", excerpt(text));
-        let whole = match self.encoding {
+        let integer = match self.encoding {
             Encoding::Unsigned => {
-                let whole = text
+                let integer = text
                     .parse()
                     .or_else(|_| real(text).map(|number| number as i128))?;
-                i64::MIN.wrapping_add_unsigned(whole.try_into().map_err(out_of_range)?)
+                i64::MIN.wrapping_add_unsigned(integer.try_into().map_err(out_of_range)?)
             }
             Encoding::Nanos => {
                 // This rejects date math.
@@ -215,7 +216,7 @@ impl Field {
             Encoding::Point => Point::parse(text)?.encode(),
             _ => 1,
         };
-        Ok(Number::Whole(whole))
+        Ok(Number::Whole(integer))
     }
 
     /// Returns the term for a document's value in a keyword field with an encoding.

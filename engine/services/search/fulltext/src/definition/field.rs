@@ -290,26 +290,26 @@ impl Field {
 
     /// Parses a document's value for a numeric field. Integer fields truncate fractions.
     pub fn number(&self, text: &str) -> Result<Number, String> {
-        let is_not = |what: &str| format!("[{}] is not {what}", excerpt(text));
-        let whole = match (self.kind, text) {
+        let is_not = |expected: &str| format!("[{}] is not {expected}", excerpt(text));
+        let integer = match (self.kind, text) {
             _ if self.encoding != Encoding::Plain => return self.encoded_number(text),
             (Kind::Date, _) => self.format.read(text, &Zone::UTC, Rounding::Down)?,
             (Kind::Boolean, "true") => 1,
             (Kind::Boolean, "false" | "") => 0,
             (Kind::Boolean, _) => return Err(is_not("true or false")),
             (Kind::Whole(bits), _) => {
-                let whole: i128 = match text.parse() {
-                    Ok(whole) => whole,
+                let integer: i128 = match text.parse() {
+                    Ok(integer) => integer,
                     Err(_) if self.coerces => real(text)? as i128,
                     Err(_) => return Err(is_not("an integer")),
                 };
-                let fits = matches!(whole >> (bits - 1), 0 | -1);
-                fits.then_some(whole as i64)
+                let fits = matches!(integer >> (bits - 1), 0 | -1);
+                fits.then_some(integer as i64)
                     .ok_or_else(|| is_not(&format!("in range for a {bits}-bit integer")))?
             }
             _ => return real(text).map(|number| Number::Real(self.scaled(number))),
         };
-        Ok(Number::Whole(whole))
+        Ok(Number::Whole(integer))
     }
 
     pub(crate) fn omits_positions(&self) -> bool {
@@ -375,11 +375,11 @@ fn analyzers_of(
         Kind::Text => ["default"; 2],
         Kind::Completion => ["simple"; 2],
         _ => {
-            let whole = options.text("normalizer")?.map_or_else(
+            let normalizer = options.text("normalizer")?.map_or_else(
                 || Analyzers::default().named("keyword"),
                 |name| analyzers.normalizer(&name),
             )?;
-            return Ok([whole.clone(), whole]);
+            return Ok([normalizer.clone(), normalizer]);
         }
     };
     let own = options.text("analyzer")?;

@@ -39,13 +39,13 @@ impl Definition {
     fn check_limit(
         &self,
         name: &str,
-        what: &str,
+        label: &str,
         measure: impl Fn() -> usize,
     ) -> Result<(), String> {
         let limit = count(&self.settings["mapping"][name]["limit"]);
         match limit.filter(|limit| self.state.has_version_29_options && measure() > *limit) {
             Some(limit) => Err(format!(
-                "{what} would be {}, but the limit is {limit} (index.mapping.{name}.limit)",
+                "{label} would be {}, but the limit is {limit} (index.mapping.{name}.limit)",
                 measure()
             )),
             None => Ok(()),

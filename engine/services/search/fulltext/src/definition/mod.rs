@@ -1,6 +1,5 @@
 //! The settings and fields of an index, in Elasticsearch's format, so that an index can be migrated there.
 
-mod ask;
 mod document;
 mod dynamic;
 mod encoding;
@@ -8,6 +7,7 @@ mod field;
 mod limits;
 mod metadata;
 mod nested;
+mod query_builder;
 mod state;
 mod validate;
 mod vector;
@@ -21,13 +21,13 @@ use crate::{
     part::layout,
     source::MAX_NESTING,
 };
-pub use ask::{Asking, Context, Mismatch, Spread};
 pub(crate) use document::{Prepared, completion_key};
 pub(crate) use encoding::{Bounds, parse_hex};
 pub use encoding::{Encoding, Relation, network};
 pub use field::{Field, Kind};
 pub(crate) use metadata::{METADATA, ROUTING};
 use nested::field_type;
+pub use query_builder::{Asking, Context, Mismatch, Spread};
 use serde_json::{Map, Value, json};
 use state::State;
 use std::{collections::BTreeMap, sync::Arc};
@@ -418,17 +418,17 @@ impl Definition {
 
     /// Returns the mappings, including dynamically added fields.
     pub fn mappings(&self) -> Value {
-        let mut whole = Value::Null;
+        let mut root = Value::Null;
         // An object sorts before its members.
         for (path, mapping) in &self.mappings {
             let names = path.split('.').filter(|name| !name.is_empty());
-            let place = names.fold(&mut whole, |outer, name| &mut outer["properties"][name]);
-            *place = mapping.clone();
+            let target = names.fold(&mut root, |outer, name| &mut outer["properties"][name]);
+            *target = mapping.clone();
             if !path.is_empty() && mapping["type"].is_null() {
-                place["properties"] = json!({});
+                target["properties"] = json!({});
             }
         }
-        whole
+        root
     }
 
     /// Returns all fields, indexed by slot.

@@ -1,7 +1,7 @@
 //! Merges adjacent parts, and drops documents that no readable version contains. Writes and searches continue
 //! concurrently.
 
-use super::{Held, Index};
+use super::{Index, PartEntry};
 use crate::{
     Definition, Error, Mutant, StoreOptions,
     part::{Bits, Packed, Part},
@@ -50,8 +50,8 @@ impl Merge {
         }
     }
 
-    fn has(&self, held: &Held) -> bool {
-        std::ptr::eq(held.merge.as_ptr(), Arc::as_ptr(&self.claim))
+    fn has(&self, entry: &PartEntry) -> bool {
+        std::ptr::eq(entry.merge.as_ptr(), Arc::as_ptr(&self.claim))
     }
 }
 
@@ -92,22 +92,22 @@ impl Index {
         let sizes: Vec<usize> = self
             .parts
             .iter()
-            .map(|held| held.part.packed.bytes())
+            .map(|entry| entry.part.packed.bytes())
             .collect();
-        let is_wasteful = |held: &Held| {
-            held.deletions_around(self.head.horizon).0.len() * WASTE >= held.part.roots() as usize
+        let is_wasteful = |entry: &PartEntry| {
+            entry.deletions_around(self.head.horizon).0.len() * WASTE >= entry.part.roots() as usize
         };
-        let alone = (0..sizes.len())
-            .filter(|place| is_wasteful(&self.parts[*place]))
-            .map(|place| place..place + 1);
+        let singles = (0..sizes.len())
+            .filter(|position| is_wasteful(&self.parts[*position]))
+            .map(|position| position..position + 1);
         let is_free = |run: &Range<usize>| {
             self.parts[run.clone()]
                 .iter()
-                .all(|held| held.merge.strong_count() == 0)
+                .all(|entry| entry.merge.strong_count() == 0)
         };
         let due = runs(&sizes, options)
             .into_iter()
-            .chain(alone)
+            .chain(singles)
             .filter(is_free);
         due.map(|run| (sizes[run.clone()].iter().sum(), run))
             .min_by_key(|(bytes, _)| *bytes)
@@ -120,16 +120,16 @@ impl Index {
             self.head.horizon
         };
         let claim = Arc::new(());
-        let inputs = self.parts[run].iter_mut().map(|held| {
-            let mut dropped = Bits::below(held.part.documents());
-            let blocks = held
+        let inputs = self.parts[run].iter_mut().map(|entry| {
+            let mut dropped = Bits::below(entry.part.documents());
+            let blocks = entry
                 .deletions_around(horizon)
                 .0
                 .iter()
-                .flat_map(|(_, root)| held.part.block(*root));
+                .flat_map(|(_, root)| entry.part.block(*root));
             blocks.for_each(|doc| dropped.insert(doc));
-            held.merge = Arc::downgrade(&claim);
-            (held.part.clone(), dropped)
+            entry.merge = Arc::downgrade(&claim);
+            (entry.part.clone(), dropped)
         });
         Merge {
             inputs: inputs.collect(),
@@ -145,7 +145,7 @@ impl Index {
     pub fn inputs_of(&self, merge: &Merge) -> Option<Range<usize>> {
         self.parts
             .iter()
-            .position(|held| merge.has(held))
+            .position(|entry| merge.has(entry))
             .map(|first| first..first + merge.inputs.len())
     }
 
@@ -160,22 +160,22 @@ impl Index {
             let is_lost =
                 |version| version > merge.began && planted!(self.mutant, DeleteLostInMerge);
             let mut deletions = Vec::new();
-            for (held, (_, dropped)) in self.parts[run.clone()].iter().zip(&merge.inputs) {
-                let kept = held
+            for (entry, (_, dropped)) in self.parts[run.clone()].iter().zip(&merge.inputs) {
+                let remaining = entry
                     .deletions
                     .iter()
                     .filter(|(version, doc)| !dropped.has(*doc) && !is_lost(*version));
-                deletions.extend(kept.map(|(version, doc)| {
-                    (*version, part.written_until(held.part.version(*doc)) - 1)
+                deletions.extend(remaining.map(|(version, doc)| {
+                    (*version, part.written_until(entry.part.version(*doc)) - 1)
                 }));
             }
             deletions.sort_unstable();
-            Held::new(part, file, deletions)
+            PartEntry::new(part, file, deletions)
         });
         self.forget_view();
         self.parts
             .splice(run, new)
-            .filter_map(|held| held.file)
+            .filter_map(|entry| entry.file)
             .collect()
     }
 }

@@ -82,7 +82,7 @@ pub(crate) struct Index {
     pub head: Head,
     pub definition: Arc<Definition>,
     /// The parts, oldest first.
-    pub parts: Vec<Held>,
+    pub parts: Vec<PartEntry>,
     pub buffer: Buffer,
     pub tombstones: Tombstones,
     pub quarantine: Option<Quarantine>,
@@ -115,7 +115,7 @@ pub(crate) enum Deferred {
 pub(crate) type Deletion = (u64, u32);
 
 /// A part with its mutable state.
-pub(crate) struct Held {
+pub(crate) struct PartEntry {
     pub part: Arc<Part>,
     /// `None` while the part is only in memory.
     pub file: Option<Segment>,
@@ -146,13 +146,13 @@ impl Head {
     }
 }
 
-impl Held {
-    pub fn new(part: Part, file: Option<Segment>, deletions: Vec<Deletion>) -> Held {
+impl PartEntry {
+    pub fn new(part: Part, file: Option<Segment>, deletions: Vec<Deletion>) -> PartEntry {
         let mut live = Live::all(&part);
         deletions
             .iter()
             .for_each(|(_, doc)| live.delete(&part, *doc));
-        Held {
+        PartEntry {
             part: Arc::new(part),
             file,
             deletions,
@@ -222,7 +222,7 @@ impl Index {
         let opened = self
             .parts
             .iter()
-            .filter_map(|held| Some((held.file?, &held.deletions)));
+            .filter_map(|entry| Some((entry.file?, &entry.deletions)));
         unopened
             .map(|(file, deletions)| (*file, deletions))
             .chain(opened)
@@ -238,7 +238,7 @@ impl Index {
                 buffer.bytes,
             );
             let part = packed.and_then(|packed| Part::open(packed, &self.definition));
-            self.parts.push(Held::new(
+            self.parts.push(PartEntry::new(
                 part.expect("the documents were checked, and no file is used"),
                 None,
                 buffer.deletions,
@@ -254,16 +254,16 @@ impl Index {
             horizon,
             ..
         } = self.head;
-        let wanted = version.unwrap_or(newest);
-        if wanted > newest {
+        let requested = version.unwrap_or(newest);
+        if requested > newest {
             return Err(format!(
-                "index [{name}] has no version {wanted} yet: the latest is {newest}"
+                "index [{name}] has no version {requested} yet: the latest is {newest}"
             )
             .into());
         }
-        if wanted < horizon {
+        if requested < horizon {
             let message = format!(
-                "version {wanted} of [{name}] is no longer retained: the oldest is {horizon}. The [history] setting \
+                "version {requested} of [{name}] is no longer retained: the oldest is {horizon}. The [history] setting \
                  controls retention"
             );
             return Err(ErrorKind::Expired.because(message));
@@ -272,20 +272,20 @@ impl Index {
         if let Some(view) = self
             .view
             .as_ref()
-            .filter(|view| view.version == wanted || is_stale && view.version + 1 == wanted)
+            .filter(|view| view.version == requested || is_stale && view.version + 1 == requested)
         {
             return Ok(view.clone());
         }
         let parts = self
             .parts
             .iter()
-            .take_while(|held| held.part.version(0) <= wanted);
+            .take_while(|entry| entry.part.version(0) <= requested);
         let parts = parts
-            .map(|held| (held.part.clone(), held.as_of(wanted)))
+            .map(|entry| (entry.part.clone(), entry.as_of(requested)))
             .filter(|(_, live)| live.count > 0);
         let view = View::new(
             &self.head,
-            wanted,
+            requested,
             self.definition.clone(),
             parts.collect(),
             self.mutant,
@@ -325,7 +325,7 @@ impl Index {
     }
 
     pub fn info(&self) -> IndexInfo {
-        let sum = |buffered: usize, of: fn(&Held) -> usize| {
+        let sum = |buffered: usize, of: fn(&PartEntry) -> usize| {
             (buffered + self.parts.iter().map(of).sum::<usize>()) as u64
         };
         IndexInfo {
@@ -335,10 +335,10 @@ impl Index {
             definition: self.definition.clone(),
             version: self.head.version,
             oldest: self.head.horizon,
-            documents: sum(self.buffer.by_id.len(), |held| held.live.roots as usize),
-            deleted: sum(self.buffer.deletions.len(), |held| held.deletions.len()),
+            documents: sum(self.buffer.by_id.len(), |entry| entry.live.roots as usize),
+            deleted: sum(self.buffer.deletions.len(), |entry| entry.deletions.len()),
             parts: self.parts.len(),
-            bytes: sum(self.buffer.bytes, |held| held.part.packed.bytes()),
+            bytes: sum(self.buffer.bytes, |entry| entry.part.packed.bytes()),
         }
     }
 }

@@ -25,7 +25,7 @@ struct Found {
     revision: u64,
 }
 
-fn refused(fault: String) -> Error {
+fn rejection(fault: String) -> Error {
     ErrorKind::Document.because(fault)
 }
 
@@ -44,13 +44,13 @@ impl Index {
                 revision,
             }));
         }
-        for (place, held) in self.parts.iter().enumerate().rev() {
-            if let Some(doc) = held.part.find(id, &held.live)? {
+        for (position, entry) in self.parts.iter().enumerate().rev() {
+            if let Some(doc) = entry.part.find(id, &entry.live)? {
                 return Ok(Some(Found {
-                    part: Some(place),
+                    part: Some(position),
                     doc,
-                    version: held.part.version(doc),
-                    revision: held.part.revision(doc),
+                    version: entry.part.version(doc),
+                    revision: entry.part.revision(doc),
                 }));
             }
         }
@@ -59,7 +59,7 @@ impl Index {
 
     fn read(&self, found: Found) -> Result<Document, Error> {
         match found.part {
-            Some(place) => self.parts[place].part.document(found.doc),
+            Some(position) => self.parts[position].part.document(found.doc),
             None => Document::read(
                 &self.buffer.documents[found.doc as usize].0.values,
                 found.version,
@@ -71,7 +71,7 @@ impl Index {
     fn routing(&self, found: Found) -> Result<Option<String>, Error> {
         match found.part {
             _ if self.definition.routing_slot().is_none() => Ok(None),
-            Some(place) => self.parts[place].part.routing(found.doc),
+            Some(position) => self.parts[position].part.routing(found.doc),
             None => Ok(layout::routing(
                 &self.buffer.documents[found.doc as usize].0.values,
             )),
@@ -137,7 +137,7 @@ impl Index {
             (Action::Update(change, _), Some(old)) => {
                 routing = routing.or(self.routing(old)?);
                 let current = self.read(old)?.source;
-                match source::merged(&current, change).map_err(refused)? {
+                match source::merged(&current, change).map_err(rejection)? {
                     Some(source) => source.into(),
                     None if options.writes_unchanged => current.into(),
                     None => return written(Effect::Unchanged, old.revision, old.version),
@@ -161,7 +161,7 @@ impl Index {
         };
         let documents = self
             .prepare(id, &source, routing.as_deref())
-            .map_err(refused)?;
+            .map_err(rejection)?;
         let version = self.advance(now);
         if let Some(old) =
             old.filter(|old| old.part.is_some() || !planted!(self.mutant, BufferNotAsked))
@@ -188,24 +188,24 @@ impl Index {
             .or_else(|| self.tombstones.version(id));
         match (external, current) {
             (None, _) => Ok(current.map_or(1, |current| current.saturating_add(1))),
-            (Some(ExternalVersion::Newer(given)), Some(current)) if given <= current => {
+            (Some(ExternalVersion::Newer(requested)), Some(current)) if requested <= current => {
                 Err(conflict(
                     id,
                     &format!(
-                        "current version [{current}] is higher or equal to the one provided [{given}]"
+                        "current version [{current}] is higher or equal to the one provided [{requested}]"
                     ),
                 ))
             }
-            (Some(ExternalVersion::NotOlder(given)), Some(current)) if given < current => {
+            (Some(ExternalVersion::NotOlder(requested)), Some(current)) if requested < current => {
                 Err(conflict(
                     id,
                     &format!(
-                        "current version [{current}] is higher than the one provided [{given}]"
+                        "current version [{current}] is higher than the one provided [{requested}]"
                     ),
                 ))
             }
-            (Some(ExternalVersion::Newer(given) | ExternalVersion::NotOlder(given)), _) => {
-                Ok(given)
+            (Some(ExternalVersion::Newer(requested) | ExternalVersion::NotOlder(requested)), _) => {
+                Ok(requested)
             }
         }
     }
@@ -278,11 +278,11 @@ impl Index {
         if !planted!(self.mutant, ViewKept) {
             self.forget_view();
         }
-        let Some(held) = old.part.map(|place| &mut self.parts[place]) else {
+        let Some(entry) = old.part.map(|position| &mut self.parts[position]) else {
             self.buffer.by_id.remove(id);
             return self.buffer.deletions.push((version, old.doc));
         };
-        held.deletions.push((version, old.doc));
-        Arc::make_mut(&mut held.live).delete(&held.part, old.doc);
+        entry.deletions.push((version, old.doc));
+        Arc::make_mut(&mut entry.live).delete(&entry.part, old.doc);
     }
 }

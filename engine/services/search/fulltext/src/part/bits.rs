@@ -57,22 +57,22 @@ impl Bits {
 
     /// Returns the first member at or after `doc`.
     pub fn from(&self, doc: u32) -> Option<u32> {
-        let mut place = doc as usize / 64;
-        let mut word = self.0.get(place)? & u64::MAX << (doc % 64);
+        let mut index = doc as usize / 64;
+        let mut word = self.0.get(index)? & u64::MAX << (doc % 64);
         while word == 0 {
-            place += 1;
-            word = *self.0.get(place)?;
+            index += 1;
+            word = *self.0.get(index)?;
         }
-        Some(place as u32 * 64 + word.trailing_zeros())
+        Some(index as u32 * 64 + word.trailing_zeros())
     }
 
     pub fn iter(&self) -> impl Iterator<Item = u32> {
-        (0_u32..).zip(&self.0).flat_map(|(place, word)| {
+        (0_u32..).zip(&self.0).flat_map(|(index, word)| {
             let rests =
                 std::iter::successors(Some(*word), |rest| Some(rest & rest.wrapping_sub(1)));
             rests
                 .take_while(|rest| *rest != 0)
-                .map(move |rest| place * 64 + rest.trailing_zeros())
+                .map(move |rest| index * 64 + rest.trailing_zeros())
         })
     }
 }

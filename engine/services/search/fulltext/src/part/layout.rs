@@ -44,13 +44,13 @@ pub(crate) fn schema(fields: &[Field]) -> Schema {
     schema.add_bytes_field(&name(STORED_FIELD), STORED);
     schema.add_u64_field(&name(VERSION), FAST);
     schema.add_u64_field(&name(REVISION), FAST);
-    let indexed = |how| TextOptions::default().set_indexing_options(how);
+    let indexed = |indexing| TextOptions::default().set_indexing_options(indexing);
     let text = indexed(
         TextFieldIndexing::default()
             .set_tokenizer(UNPACK)
             .set_index_option(IndexRecordOption::WithFreqsAndPositions),
     );
-    let whole = indexed(
+    let raw = indexed(
         TextFieldIndexing::default()
             .set_tokenizer("raw")
             .set_fieldnorms(false),
@@ -58,8 +58,8 @@ pub(crate) fn schema(fields: &[Field]) -> Schema {
     for field in fields {
         let (of_terms, of_column): (_, schema::NumericOptions) = match field.kind {
             Kind::Text => (text.clone(), FAST.into()),
-            Kind::Keyword if field.slot > 0 => (whole.clone().set_fast("raw"), ().into()),
-            Kind::Keyword | Kind::Completion => (whole.clone(), ().into()),
+            Kind::Keyword if field.slot > 0 => (raw.clone().set_fast("raw"), ().into()),
+            Kind::Keyword | Kind::Completion => (raw.clone(), ().into()),
             _ => (TextOptions::default(), FAST.into()),
         };
         schema.add_text_field(&name(terms(field.slot)), of_terms);
@@ -71,7 +71,7 @@ pub(crate) fn schema(fields: &[Field]) -> Schema {
 /// Maps a number to an integer, preserving order.
 pub(crate) fn code(number: Number) -> u64 {
     match number {
-        Number::Whole(whole) => tantivy::i64_to_u64(whole),
+        Number::Whole(integer) => tantivy::i64_to_u64(integer),
         Number::Real(real) => tantivy::f64_to_u64(real),
     }
 }

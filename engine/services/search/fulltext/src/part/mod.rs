@@ -1,7 +1,7 @@
 //! A part: an immutable group of documents that were indexed together, in write order.
 
 mod bits;
-mod folder;
+mod directory;
 pub(crate) mod layout;
 mod levels;
 mod live;

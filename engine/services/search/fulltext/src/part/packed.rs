@@ -2,7 +2,7 @@
 
 use super::{
     Bits, Part,
-    folder::{Folder, Pieces},
+    directory::{Components, PartDirectory},
     layout::{self, UNPACK, Unpack},
     vectors::VectorsWriter,
 };
@@ -24,7 +24,7 @@ const HEAD_BYTES: usize = 64;
 /// A tantivy segment, in memory or in a file.
 #[derive(Clone)]
 pub(crate) struct Packed {
-    pieces: Pieces,
+    components: Components,
     /// The section after the component files. It is empty unless the part has vectors.
     pub(super) vectors: FileSlice,
     pub documents: u32,
@@ -37,8 +37,12 @@ fn settings() -> IndexSettings {
     }
 }
 
-fn segment(folder: Folder, definition: &Definition, documents: u32) -> Result<Segment, Error> {
-    let index = Index::create(folder, definition.schema.clone(), settings())?;
+fn segment(
+    directory: PartDirectory,
+    definition: &Definition,
+    documents: u32,
+) -> Result<Segment, Error> {
+    let index = Index::create(directory, definition.schema.clone(), settings())?;
     index.tokenizers().register(UNPACK, Unpack::default());
     let id = SegmentId::from_uuid_string(&"0".repeat(32)).expect("it has 32 digits");
     Ok(index.segment(index.new_segment_meta(id, documents)))
@@ -51,11 +55,11 @@ impl Packed {
         documents: impl Iterator<Item = Prepared>,
         bytes: usize,
     ) -> Result<Packed, Error> {
-        let folder = Folder::empty();
+        let directory = PartDirectory::empty();
         // The budget only determines the initial size of the term table.
         let mut writer = SegmentWriter::for_segment(
             bytes.max(1 << 16),
-            segment(folder.clone(), definition, 0)?,
+            segment(directory.clone(), definition, 0)?,
         )?;
         let mut vectors = VectorsWriter::default();
         for (doc, document) in (0..).zip(documents) {
@@ -69,7 +73,7 @@ impl Packed {
         }
         let documents = writer.finalize()?.len() as u32;
         Ok(Packed {
-            pieces: folder.pieces(),
+            components: directory.components(),
             vectors: vectors.finish(),
             documents,
         })
@@ -84,29 +88,33 @@ impl Packed {
         let mut vectors = VectorsWriter::default();
         for (part, dropped) in parts.filter(|(part, dropped)| dropped.count() < part.documents()) {
             segments.push(with_all_norms(part, definition)?);
-            let (mut kept, mut bytes) = (
+            let (mut live_docs, mut bytes) = (
                 BitSet::with_max_value_and_full(part.documents()),
                 Vec::new(),
             );
-            dropped.iter().for_each(|doc| kept.remove(doc));
-            write_alive_bitset(&kept, &mut bytes)?;
+            dropped.iter().for_each(|doc| live_docs.remove(doc));
+            write_alive_bitset(&live_docs, &mut bytes)?;
             alive.push((dropped.count() > 0).then(|| AliveBitSet::open(OwnedBytes::new(bytes))));
             vectors.add_part(&part.vectors, dropped, documents)?;
             documents += part.documents() - dropped.count();
         }
-        let folder = Folder::empty();
+        let directory = PartDirectory::empty();
         if documents > 0 {
-            merge_filtered_segments(&segments, settings(), alive, folder.clone())?;
+            merge_filtered_segments(&segments, settings(), alive, directory.clone())?;
         }
         Ok(Packed {
-            pieces: folder.pieces(),
+            components: directory.components(),
             vectors: vectors.finish(),
             documents,
         })
     }
 
     pub(super) fn segment(&self, definition: &Definition) -> Result<Segment, Error> {
-        segment(Folder::of(self.pieces.clone()), definition, self.documents)
+        segment(
+            PartDirectory::of(self.components.clone()),
+            definition,
+            self.documents,
+        )
     }
 
     pub fn bytes(&self) -> usize {
@@ -114,18 +122,21 @@ impl Packed {
     }
 
     fn sections(&self) -> impl Iterator<Item = &FileSlice> {
-        self.pieces.iter().chain([&self.vectors])
+        self.components.iter().chain([&self.vectors])
     }
 
     /// Writes an in-memory part. The index id is included, so that no two indexes share a file.
     pub fn write(&self, disk: &mut dyn Disk, writer: &mut Writer, index: u64) -> Result<(), Error> {
-        let lengths = self.pieces.iter().map(|piece| piece.len() as u64);
+        let lengths = self
+            .components
+            .iter()
+            .map(|component| component.len() as u64);
         for number in [index, self.documents.into()].into_iter().chain(lengths) {
             writer.write(disk, &number.to_le_bytes())?;
         }
         Ok(self
             .sections()
-            .try_for_each(|piece| writer.write(disk, &piece.read_bytes()?))?)
+            .try_for_each(|component| writer.write(disk, &component.read_bytes()?))?)
     }
 
     /// Locates the component files within a part's file.
@@ -145,12 +156,12 @@ impl Packed {
             return Err(ErrorKind::Storage.because("a file is not a valid index part"));
         }
         let mut end = HEAD_BYTES;
-        let pieces = std::array::from_fn(|piece| {
-            end += head[2 + piece];
-            file.slice(end - head[2 + piece]..end)
+        let components = std::array::from_fn(|component| {
+            end += head[2 + component];
+            file.slice(end - head[2 + component]..end)
         });
         Ok(Packed {
-            pieces,
+            components,
             vectors: file.slice_from(end),
             documents: head[1] as u32,
         })

@@ -74,9 +74,9 @@ impl Vectors {
                         ErrorKind::Storage.because("the vectors of an index part are truncated")
                     );
                 }
-                let taken = section.slice_to(bytes);
+                let slice = section.slice_to(bytes);
                 section = section.slice_from(bytes);
-                Ok(taken)
+                Ok(slice)
             };
             let header: Vec<usize> = words(&take(HEADER_BYTES)?.read_bytes()?)
                 .map(|word| word as usize)

@@ -146,8 +146,8 @@ impl<'a> Any<'a> {
         }
         cursors.sort_by_cached_key(|cursor| cursor.bound().to_bits());
         let mut before = vec![0.0];
-        for (place, cursor) in cursors.iter().enumerate() {
-            before.push(before[place] + f64::from(cursor.bound()));
+        for (index, cursor) in cursors.iter().enumerate() {
+            before.push(before[index] + f64::from(cursor.bound()));
         }
         let docs = cursors.iter().map(|cursor| cursor.doc()).collect();
         let mut any = Any {
@@ -187,7 +187,7 @@ impl<'a> Any<'a> {
     /// Scores the current document. Returns false if it does not match or cannot exceed the threshold.
     fn rate(&mut self) -> bool {
         let (mut sum, mut best, mut count) = (0.0, 0.0, 0);
-        for (place, (doc, cursor)) in self
+        for (index, (doc, cursor)) in self
             .docs
             .iter_mut()
             .zip(&mut self.cursors)
@@ -195,7 +195,7 @@ impl<'a> Any<'a> {
             .rev()
         {
             if *doc < self.doc {
-                if sum + self.before[place + 1] <= self.floor {
+                if sum + self.before[index + 1] <= self.floor {
                     return false;
                 }
                 *doc = cursor.seek(self.doc);

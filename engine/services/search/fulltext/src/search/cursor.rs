@@ -148,11 +148,12 @@ pub(super) struct Computed<'a> {
 }
 
 impl<'a> Computed<'a> {
-    /// Returns a cursor over those of a view's sorted matches that are in the part at index `place`.
-    pub fn of(matches: &'a [(Address, f32)], place: usize, boost: f32) -> Option<Boxed<'a>> {
-        let from =
-            &matches[matches.partition_point(|(address, _)| usize::from(address.part) < place)..];
-        let rest = &from[..from.partition_point(|(address, _)| usize::from(address.part) == place)];
+    /// Returns a cursor over those of a view's sorted matches that are in the part at index `part_index`.
+    pub fn of(matches: &'a [(Address, f32)], part_index: usize, boost: f32) -> Option<Boxed<'a>> {
+        let from = &matches
+            [matches.partition_point(|(address, _)| usize::from(address.part) < part_index)..];
+        let rest =
+            &from[..from.partition_point(|(address, _)| usize::from(address.part) == part_index)];
         let highest = rest.iter().map(|(_, score)| *score).reduce(f32::max)?;
         Some(Box::new(Computed {
             rest,

@@ -20,7 +20,11 @@ pub struct Explanation {
     pub details: Vec<Explanation>,
 }
 
-fn told(value: f32, description: impl Into<String>, details: Vec<Explanation>) -> Explanation {
+fn explanation(
+    value: f32,
+    description: impl Into<String>,
+    details: Vec<Explanation>,
+) -> Explanation {
     Explanation {
         value,
         description: description.into(),
@@ -36,12 +40,12 @@ impl View {
 
     /// Like [`explain`](Self::explain), for a clause.
     pub fn explain_clause(&self, clause: &Clause, id: &str) -> Result<Option<Explanation>, Error> {
-        let Some((place, doc)) = self.find(id)? else {
+        let Some((part_index, doc)) = self.find(id)? else {
             return Ok(None);
         };
         let address = Address {
             view: 0,
-            part: place as u16,
+            part: part_index as u16,
             doc,
         };
         match &self.restriction {
@@ -66,11 +70,11 @@ impl View {
     fn explain_plan(
         &self,
         plan: &Plan<'_>,
-        place: usize,
+        part_index: usize,
         doc: u32,
     ) -> Result<Option<Explanation>, Error> {
-        let part = &self.parts[place].0;
-        let Some(mut cursor) = plan.cursor(place, part)? else {
+        let part = &self.parts[part_index].0;
+        let Some(mut cursor) = plan.cursor(part_index, part)? else {
             return Ok(None);
         };
         if cursor.seek(doc) != doc {
@@ -104,8 +108,8 @@ impl View {
         };
         let details = inner
             .into_iter()
-            .filter_map(|plan| self.explain_plan(plan, place, doc).transpose());
-        Ok(Some(told(
+            .filter_map(|plan| self.explain_plan(plan, part_index, doc).transpose());
+        Ok(Some(explanation(
             cursor.score(),
             description,
             details.collect::<Result<_, _>>()?,
@@ -118,7 +122,7 @@ impl Weight<'_> {
         let (bm25, average) = (self.within(part), self.statistics.average);
         let (k1, b) = self.field.bm25;
         let length = FieldNormReader::id_to_fieldnorm(bm25.norm(doc)) as f32;
-        let fact = |value, description: &str| told(value, description, Vec::new());
+        let fact = |value, description: &str| explanation(value, description, Vec::new());
         let mut counts: Vec<_> = self
             .counts
             .iter()
@@ -137,12 +141,12 @@ impl Weight<'_> {
         ];
         let factors = vec![
             fact(self.boost, "boost"),
-            told(
+            explanation(
                 self.idf,
                 "idf, the sum of ln(1 + (N - n + 0.5) / (n + 0.5)) with:",
                 counts,
             ),
-            told(
+            explanation(
                 frequency / (frequency + k1 * (1.0 - b + b * length / average)),
                 "tf, freq / (freq + k1 * (1 - b + b * dl / avgdl)) with:",
                 lengths,
@@ -152,7 +156,7 @@ impl Weight<'_> {
             .field
             .test(self.test.clone().into_owned())
             .canonical("");
-        told(
+        explanation(
             bm25.score(doc, frequency),
             format!("weight({query}), product of:"),
             factors,

@@ -55,7 +55,7 @@ impl<'a> Highlighter<'a> {
                 phrases: Vec::new(),
             },
         );
-        query.wanted(&mut |field, test| tests.push((field, test)));
+        query.for_each_positive_test(&mut |field, test| tests.push((field, test)));
         for (field, test) in tests {
             match test {
                 Test::Phrase(phrase) => highlighter.phrases.push((field, phrase)),
@@ -125,7 +125,7 @@ impl<'a> Highlighter<'a> {
             shape.count
         });
         if !shape.is_best_first {
-            found.sort_unstable_by_key(|(_, place, _)| *place);
+            found.sort_unstable_by_key(|(_, position, _)| *position);
         }
         found.into_iter().map(|(.., fragment)| fragment).collect()
     }
@@ -135,10 +135,10 @@ impl<'a> Highlighter<'a> {
         let mut positions = BTreeSet::new();
         for (_, phrase) in self.phrases.iter().filter(|(name, _)| applies(name)) {
             let mut matcher = Matcher::new(phrase);
-            for (place, (word, (_, terms))) in
+            for (position, (word, (_, terms))) in
                 matcher.words.iter_mut().zip(&phrase.places).enumerate()
             {
-                let is_open = phrase.ends_open && place + 1 == phrase.places.len();
+                let is_open = phrase.ends_open && position + 1 == phrase.places.len();
                 let fitting = tokens.iter().filter(|(text, _)| {
                     terms
                         .iter()
@@ -146,7 +146,9 @@ impl<'a> Highlighter<'a> {
                 });
                 word.positions = fitting.map(|(_, token)| token.position).collect();
             }
-            matcher.each(|words, _| positions.extend(words.iter().map(|word| word.position())));
+            matcher.for_each_match(|words, _| {
+                positions.extend(words.iter().map(|word| word.position()))
+            });
         }
         let selectors: Vec<_> = self
             .terms
@@ -162,12 +164,12 @@ impl<'a> Highlighter<'a> {
             .filter(|bytes| !bytes.is_empty())
             .collect();
         marks.sort_unstable_by_key(|mark| mark.start);
-        marks.dedup_by(|next, kept| {
-            let touches = next.start <= kept.end;
-            kept.end = if touches {
-                kept.end.max(next.end)
+        marks.dedup_by(|next, previous| {
+            let touches = next.start <= previous.end;
+            previous.end = if touches {
+                previous.end.max(next.end)
             } else {
-                kept.end
+                previous.end
             };
             touches
         });
@@ -203,7 +205,7 @@ fn around(text: &str, from: usize, mark: &Range<usize>, length: usize) -> Range<
 
 impl Fragments {
     fn write(&self, text: &str, bytes: Range<usize>, marks: &[Range<usize>]) -> String {
-        let piece = |bytes: Range<usize>| match self.escapes {
+        let fragment = |bytes: Range<usize>| match self.escapes {
             true => text[bytes]
                 .replace('&', "&amp;")
                 .replace('<', "&lt;")
@@ -216,15 +218,15 @@ impl Fragments {
         for mark in marks {
             written.extend(
                 [
-                    &piece(at..mark.start),
+                    &fragment(at..mark.start),
                     &self.tags[0],
-                    &piece(mark.clone()),
+                    &fragment(mark.clone()),
                     &self.tags[1],
                 ]
                 .map(String::as_str),
             );
             at = mark.end;
         }
-        (written + &piece(at..bytes.end)).trim().to_owned()
+        (written + &fragment(at..bytes.end)).trim().to_owned()
     }
 }

@@ -87,7 +87,7 @@ fn minimal(mut intervals: Vec<Interval>) -> Vec<Interval> {
             interval.gaps,
         )
     });
-    intervals.dedup_by(|next, kept| next.first <= kept.first);
+    intervals.dedup_by(|next, previous| next.first <= previous.first);
     intervals
 }
 
@@ -109,15 +109,15 @@ fn ordered(lists: &[&[Interval]]) -> Vec<Interval> {
 fn unordered(lists: &[&[Interval]]) -> Vec<Interval> {
     let cover = |start: &Interval| {
         // A repeated rule needs another occurrence each time.
-        let repeats = |place: usize| {
-            lists[..place]
+        let repeats = |index: usize| {
+            lists[..index]
                 .iter()
-                .filter(|list| std::ptr::eq(**list, lists[place]))
+                .filter(|list| std::ptr::eq(**list, lists[index]))
                 .count()
         };
-        let parts = (0..lists.len()).map(|place| {
-            starting_from(lists[place], start.first)
-                .get(repeats(place))
+        let parts = (0..lists.len()).map(|index| {
+            starting_from(lists[index], start.first)
+                .get(repeats(index))
                 .copied()
         });
         Interval::around(&parts.collect::<Option<Vec<_>>>()?)
@@ -202,7 +202,7 @@ impl Search<'_> {
         }
         let extent = rule.extent();
         let mut matches = Vec::new();
-        for run in candidates.chunk_by(|one, next| one.part == next.part) {
+        for run in candidates.chunk_by(|previous, next| previous.part == next.part) {
             for (address, intervals) in self.find_intervals(field, rule, run)? {
                 let closeness = intervals
                     .iter()
@@ -232,18 +232,18 @@ impl Search<'_> {
                 }
             }
             Intervals::All(rules, order, max_gaps) => {
-                let each = rules.iter().map(find).collect::<Result<Vec<_>, _>>()?;
+                let per_rule = rules.iter().map(find).collect::<Result<Vec<_>, _>>()?;
                 // Equal rules share one list.
-                let is_same = |one: &Intervals, other: &Intervals| matches!((one, other), (Intervals::Term(one), Intervals::Term(other)) if one == other);
+                let is_same = |left: &Intervals, other: &Intervals| matches!((left, other), (Intervals::Term(left), Intervals::Term(other)) if left == other);
                 let shared: Vec<&Found> = (0..rules.len())
-                    .map(|place| {
-                        &each[rules
+                    .map(|index| {
+                        &per_rule[rules
                             .iter()
-                            .position(|rule| is_same(rule, &rules[place]))
-                            .unwrap_or(place)]
+                            .position(|rule| is_same(rule, &rules[index]))
+                            .unwrap_or(index)]
                     })
                     .collect();
-                for address in each.first().into_iter().flat_map(Found::keys) {
+                for address in per_rule.first().into_iter().flat_map(Found::keys) {
                     let lists = shared
                         .iter()
                         .map(|found| found.get(address).map(Vec::as_slice));
@@ -278,18 +278,18 @@ impl Search<'_> {
     }
 
     fn occurrences(self, field: &Field, test: &Test, run: &[Address]) -> Result<Found, Error> {
-        let here = self.part(run[0]).field(field.slot);
-        let wanted: BTreeSet<u32> = run.iter().map(|address| address.doc).collect();
+        let part_field = self.part(run[0]).field(field.slot);
+        let candidates: BTreeSet<u32> = run.iter().map(|address| address.doc).collect();
         let mut found = Found::new();
         let mut positions = Vec::new();
         let Some(selector) = Selector::of(test)? else {
             return Ok(found);
         };
-        selector.each(here, &mut |_, term| {
-            let mut postings = here
+        selector.for_each_term(part_field, &mut |_, term| {
+            let mut postings = part_field
                 .postings()
                 .read_postings_from_terminfo(term, IndexRecordOption::WithFreqsAndPositions)?;
-            while let Some(&doc) = wanted.range(postings.doc()..TERMINATED).next() {
+            while let Some(&doc) = candidates.range(postings.doc()..TERMINATED).next() {
                 if postings.seek(doc) == doc {
                     postings.positions(&mut positions);
                     let intervals = positions.iter().map(|at| Interval {

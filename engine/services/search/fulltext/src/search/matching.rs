@@ -83,10 +83,10 @@ impl<'a> Matching<'a> {
                 level => level.flatten(),
             };
 
-            for (place, (part, live)) in view.parts.iter().enumerate() {
+            for (part_index, (part, live)) in view.parts.iter().enumerate() {
                 let first = Address {
                     view: number,
-                    part: place as u16,
+                    part: part_index as u16,
                     doc: 0,
                 };
                 let mut required = match part.members(level) {
@@ -106,7 +106,7 @@ impl<'a> Matching<'a> {
                     required.push(of_set(set, 0.0));
                 }
                 for plan in filter.iter().chain([&plan]) {
-                    required.push(plan.cursor(place, part)?);
+                    required.push(plan.cursor(part_index, part)?);
                 }
                 if let Some(required) = required.into_iter().collect() {
                     visit(Matches {

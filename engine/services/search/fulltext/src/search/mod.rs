@@ -38,7 +38,7 @@ pub use nested::Position;
 use serde_json::Value;
 pub use sorted::{By, Missing, Sort};
 use std::sync::{Arc, OnceLock};
-pub use stop::{check as check_cancelled, while_wanted};
+pub use stop::{check as check_cancelled, with_cancellation};
 pub use suggest::{Completion, Similar};
 use term::Statistics;
 pub use top::{Hit, Hits, Page};
@@ -148,11 +148,11 @@ impl View {
         let Restriction::Unparsed(filter) = &self.restriction else {
             return Ok(self);
         };
-        let whole = Arc::new(View {
+        let unfiltered = Arc::new(View {
             restriction: Restriction::None,
             ..View::clone(&self)
         });
-        let restriction = Restriction::Filter(parse(&whole, filter)?);
+        let restriction = Restriction::Filter(parse(&unfiltered, filter)?);
         Ok(Arc::new(View {
             restriction,
             ..View::clone(&self)
@@ -181,9 +181,9 @@ impl View {
     fn find(&self, id: &str) -> Result<Option<(usize, u32)>, Error> {
         let mut parts = self.parts.iter().enumerate();
         parts
-            .find_map(|(place, (part, live))| {
+            .find_map(|(part_index, (part, live))| {
                 part.find(id, live)
-                    .map(|doc| Some((place, doc?)))
+                    .map(|doc| Some((part_index, doc?)))
                     .transpose()
             })
             .transpose()
@@ -192,7 +192,7 @@ impl View {
     /// Returns the document with this id.
     pub fn get(&self, id: &str) -> Result<Option<Document>, Error> {
         self.find(id)?
-            .map(|(place, doc)| self.parts[place].0.document(doc))
+            .map(|(part_index, doc)| self.parts[part_index].0.document(doc))
             .transpose()
     }
 }

@@ -70,7 +70,7 @@ impl Codes {
             .rest
             .iter()
             .zip(rest)
-            .map(|(one, other)| i32::from(*one) * i32::from(*other as i8));
+            .map(|(left, other)| i32::from(*left) * i32::from(*other as i8));
         sums.reduce_add() + rest.sum::<i32>()
     }
 }
@@ -110,14 +110,14 @@ impl Target<'_> {
             .exact
             .iter()
             .zip(vector)
-            .map(|(one, other)| (f64::from(*one), f64::from(*other)));
-        let product = || pairs.clone().map(|(one, other)| one * other).sum::<f64>();
+            .map(|(left, other)| (f64::from(*left), f64::from(*other)));
+        let product = || pairs.clone().map(|(left, other)| left * other).sum::<f64>();
         let nearness = match self.similarity {
             Similarity::Cosine => product() / (self.length * length(vector)),
             Similarity::DotProduct | Similarity::InnerProduct => product(),
             Similarity::Euclidean => -pairs
                 .clone()
-                .map(|(one, other)| (one - other).powi(2))
+                .map(|(left, other)| (left - other).powi(2))
                 .sum::<f64>(),
         };
         // Adding 0 normalizes -0 to 0.

@@ -27,7 +27,9 @@ impl Search<'_> {
     /// that of the parents.
     pub fn nested(self, parents: &[Address], path: &str) -> Vec<Address> {
         let mut found = Vec::new();
-        for run in parents.chunk_by(|one, next| (one.view, one.part) == (next.view, next.part)) {
+        for run in parents
+            .chunk_by(|previous, next| (previous.view, previous.part) == (next.view, next.part))
+        {
             let part = self.part(run[0]);
             let level = self.0[run[0].view()].definition.level(path);
             let Some(Members::Some(members)) = level.map(|level| part.members(Some(level))) else {

@@ -46,17 +46,17 @@ pub(super) struct Matcher {
 
 impl Matcher {
     pub fn new(phrase: &Phrase) -> Matcher {
-        let places = &phrase.places;
-        let words = places.iter().enumerate().map(|(place, (offset, terms))| {
+        let slots = &phrase.places;
+        let words = slots.iter().enumerate().map(|(index, (offset, terms))| {
             let is_twin = |other: &usize| {
-                places[*other].0 != *offset
-                    && places[*other].1.iter().any(|term| terms.contains(term))
+                slots[*other].0 != *offset
+                    && slots[*other].1.iter().any(|term| terms.contains(term))
             };
             Word {
                 positions: Vec::new(),
                 at: 0,
                 offset: *offset,
-                twin: (place + 1..places.len()).find(is_twin),
+                twin: (index + 1..slots.len()).find(is_twin),
             }
         });
         Matcher {
@@ -67,7 +67,7 @@ impl Matcher {
 
     /// Calls `found` for each match, with the words at their matched positions and the distance that they moved. Always
     /// returns `None`.
-    pub fn each(&mut self, mut found: impl FnMut(&[Word], i64)) -> Option<()> {
+    pub fn for_each_match(&mut self, mut found: impl FnMut(&[Word], i64)) -> Option<()> {
         for word in &mut self.words {
             word.at = word.positions.first().map(|_| 0)?;
         }
@@ -86,12 +86,12 @@ impl Matcher {
                 .filter(|(word, _)| *word != last)
                 .map(|(_, word)| word.begin());
             let (second, first) = (others.clone().min()?, others.max()?);
-            let taken = self.words[last]
+            let occupied = self.words[last]
                 .twin
                 .map(|twin| self.words[twin].position());
             let word = &mut self.words[last];
             let is_behind = |next: &&u32| {
-                i64::from(**next) - i64::from(word.offset) <= second && Some(**next) != taken
+                i64::from(**next) - i64::from(word.offset) <= second && Some(**next) != occupied
             };
             word.at += word.positions[word.at + 1..]
                 .iter()
@@ -110,10 +110,10 @@ impl Matcher {
     /// Advances the later repeats of a word past its position.
     fn push_twins(&mut self, mut word: usize) -> Option<()> {
         while let Some(twin) = self.words[word].twin {
-            let (taken, next) = (self.words[word].position(), &mut self.words[twin]);
+            let (occupied, next) = (self.words[word].position(), &mut self.words[twin]);
             next.at += next.positions[next.at..]
                 .iter()
-                .position(|position| *position > taken)?;
+                .position(|position| *position > occupied)?;
             word = twin;
         }
         Some(())
@@ -124,10 +124,10 @@ impl Matcher {
         loop {
             let tried = begin;
             for word in &mut self.words {
-                let wanted = begin + i64::from(word.offset);
+                let target = begin + i64::from(word.offset);
                 word.at += word.positions[word.at..]
                     .iter()
-                    .position(|position| i64::from(*position) >= wanted)?;
+                    .position(|position| i64::from(*position) >= target)?;
                 begin = word.begin();
             }
             if begin == tried {
@@ -158,12 +158,16 @@ impl Source {
         }
     }
 
-    /// Collects the occurrences of several terms in the `wanted` documents.
-    fn many(field: &PartField, terms: &[TermInfo], wanted: &Bits) -> Result<Source, Error> {
+    /// Collects the occurrences of several terms in the `candidates` documents.
+    fn from_terms(
+        field: &PartField,
+        terms: &[TermInfo],
+        candidates: &Bits,
+    ) -> Result<Source, Error> {
         let (mut all, mut positions) = (Vec::new(), Vec::new());
         for term in terms {
             let mut postings = with_positions(field, term)?;
-            while let Some(doc) = wanted.from(postings.doc()) {
+            while let Some(doc) = candidates.from(postings.doc()) {
                 if postings.seek(doc) == doc {
                     postings.positions(&mut positions);
                     all.extend(positions.iter().map(|position| (doc, *position)));
@@ -171,7 +175,7 @@ impl Source {
                 }
             }
         }
-        all.sort_unstable_by(|one, other| other.cmp(one));
+        all.sort_unstable_by(|left, other| other.cmp(left));
         all.dedup();
         Ok(Source::Many(all))
     }
@@ -217,11 +221,14 @@ impl<'a> PhraseCursor<'a> {
                 sources.push((*word, Source::One(with_positions(field, term)?)));
                 continue;
             }
-            let mut wanted = Bits::below(documents);
+            let mut candidates = Bits::below(documents);
             terms[order[0]]
                 .iter()
-                .try_for_each(|term| field.each_with(term, |doc| wanted.insert(doc)))?;
-            sources.push((*word, Source::many(field, &terms[*word], &wanted)?));
+                .try_for_each(|term| field.each_with(term, |doc| candidates.insert(doc)))?;
+            sources.push((
+                *word,
+                Source::from_terms(field, &terms[*word], &candidates)?,
+            ));
         }
         let mut cursor = PhraseCursor {
             sources,
@@ -277,7 +284,7 @@ impl<'a> PhraseCursor<'a> {
         }
         self.frequency = 0.0;
         self.matcher
-            .each(|_, distance| self.frequency += 1.0 / (1.0 + distance as f32));
+            .for_each_match(|_, distance| self.frequency += 1.0 / (1.0 + distance as f32));
         self.frequency > 0.0
     }
 }

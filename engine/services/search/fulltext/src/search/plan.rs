@@ -241,11 +241,11 @@ impl<'a> Planner<'a> {
             }
         };
         let terms = find(texts)?;
-        let most = terms
+        let max = terms
             .iter()
-            .try_fold(0, |most, term| count(term).map(|count| count.max(most)))?;
+            .try_fold(0, |max, term| count(term).map(|count| count.max(max)))?;
         Ok(Plan::Terms(
-            self.weight(field, Cow::Borrowed(test), score, vec![most]),
+            self.weight(field, Cow::Borrowed(test), score, vec![max]),
             terms,
         ))
     }
@@ -260,14 +260,14 @@ impl<'a> Planner<'a> {
             let word = &fuzzy.text;
             return Err(format!("fuzzy terms exceed the limit of {MAX_EXPANSIONS} expansions at [{word}]; reduce the edit distance").into());
         }
-        let most = similar.iter().map(|term| term.documents).max().unwrap_or(0);
+        let max = similar.iter().map(|term| term.documents).max().unwrap_or(0);
         let plans = similar.into_iter().map(|similar| {
             let term = self.view.term(field.slot, &similar.term)?;
             let weight = self.weight(
                 field,
                 Cow::Owned(Test::Term(similar.term)),
                 boost * similar.score,
-                vec![most],
+                vec![max],
             );
             Ok((Occur::Should, Plan::Terms(weight, vec![term])))
         });
@@ -278,9 +278,13 @@ impl<'a> Planner<'a> {
 /// Sorts ranges, and merges those that overlap.
 fn joined(mut ranges: Vec<(u64, u64)>) -> Vec<RangeInclusive<u64>> {
     ranges.sort_unstable();
-    ranges.dedup_by(|next, kept| {
-        let overlaps = next.0 <= kept.1;
-        kept.1 = if overlaps { kept.1.max(next.1) } else { kept.1 };
+    ranges.dedup_by(|next, previous| {
+        let overlaps = next.0 <= previous.1;
+        previous.1 = if overlaps {
+            previous.1.max(next.1)
+        } else {
+            previous.1
+        };
         overlaps
     });
     ranges.into_iter().map(|(from, to)| from..=to).collect()
@@ -301,23 +305,27 @@ impl<'a> Plan<'a> {
         .clause(clause, boost)
     }
 
-    /// Returns a cursor over the matches in the view's part at index `place`, including hidden ones, or `None` if there
+    /// Returns a cursor over the matches in the view's part at index `part_index`, including hidden ones, or `None` if there
     /// are none.
-    pub fn cursor<'b>(&'b self, place: usize, part: &'b Part) -> Result<Option<Boxed<'b>>, Error> {
+    pub fn cursor<'b>(
+        &'b self,
+        part_index: usize,
+        part: &'b Part,
+    ) -> Result<Option<Boxed<'b>>, Error> {
         super::stop::check()?;
-        let here = |terms: &'b [Term]| {
+        let in_part = |terms: &'b [Term]| {
             terms
                 .iter()
-                .filter_map(move |term| term.in_parts[place].as_ref())
+                .filter_map(move |term| term.in_parts[part_index].as_ref())
         };
         Ok(match self {
             Plan::Nothing => None,
             Plan::All(score) => Some(of_all(part.documents(), *score)),
             Plan::Terms(weight, terms) => {
-                let mut cursors = here(terms).map(|term| {
+                let mut cursors = in_part(terms).map(|term| {
                     TermCursor::new(part.field(weight.field.slot), term, weight.within(part))
                 });
-                match here(terms).count() {
+                match in_part(terms).count() {
                     0 | 1 => cursors
                         .next()
                         .transpose()?
@@ -330,21 +338,23 @@ impl<'a> Plan<'a> {
                     ))),
                 }
             }
-            Plan::Phrase(_, _, words) if words.iter().any(|terms| here(terms).next().is_none()) => {
+            Plan::Phrase(_, _, words)
+                if words.iter().any(|terms| in_part(terms).next().is_none()) =>
+            {
                 None
             }
             Plan::Phrase(weight, phrase, words) => {
                 let field = part.field(weight.field.slot);
                 let mut terms: Vec<Vec<_>> = words
                     .iter()
-                    .map(|terms| here(terms).cloned().collect())
+                    .map(|terms| in_part(terms).cloned().collect())
                     .collect();
                 terms.resize(phrase.places.len(), Vec::new());
                 for prefix in phrase.places[words.len()..]
                     .iter()
                     .flat_map(|(_, prefixes)| prefixes)
                 {
-                    Selector::prefix(prefix).each(field, &mut |_, term| {
+                    Selector::prefix(prefix).for_each_term(field, &mut |_, term| {
                         terms[words.len()].push(term.clone());
                         Ok(())
                     })?;
@@ -357,19 +367,19 @@ impl<'a> Plan<'a> {
                     weight.within(part),
                 )?))
             }
-            Plan::Scored(scored, boost) => Computed::of(&scored.matches, place, *boost),
+            Plan::Scored(scored, boost) => Computed::of(&scored.matches, part_index, *boost),
             Plan::Set(slot, condition, score) => of_set(condition.documents(part, *slot)?, *score),
-            Plan::Bool(clauses, minimum) => combined(clauses, *minimum, place, part)?,
+            Plan::Bool(clauses, minimum) => combined(clauses, *minimum, part_index, part)?,
             Plan::Best(plans, others) => Any::of(
                 plans
                     .iter()
-                    .filter_map(|plan| plan.cursor(place, part).transpose())
+                    .filter_map(|plan| plan.cursor(part_index, part).transpose())
                     .collect::<Result<_, _>>()?,
                 1,
                 *others,
             ),
             Plan::Constant(plan, score) => plan
-                .cursor(place, part)?
+                .cursor(part_index, part)?
                 .map(|cursor| Box::new(Constant(cursor, *score)) as Boxed<'b>),
         })
     }
@@ -378,12 +388,12 @@ impl<'a> Plan<'a> {
 fn combined<'a>(
     clauses: &'a [(Occur, Plan<'_>)],
     minimum: usize,
-    place: usize,
+    part_index: usize,
     part: &'a Part,
 ) -> Result<Option<Boxed<'a>>, Error> {
     let (mut required, mut optional, mut excluded) = (Vec::new(), Vec::new(), Vec::new());
     for (occur, plan) in clauses {
-        match (occur, plan.cursor(place, part)?) {
+        match (occur, plan.cursor(part_index, part)?) {
             (Occur::Must | Occur::Filter, None) => return Ok(None),
             (Occur::Must | Occur::Filter, cursor) => required.extend(cursor),
             (Occur::Should, cursor) => optional.extend(cursor),
@@ -404,7 +414,7 @@ impl Condition {
     fn documents(&self, part: &Part, slot: usize) -> Result<Bits, Error> {
         let (field, mut found) = (part.field(slot), Bits::below(part.documents()));
         match (self, &field.column) {
-            (Condition::Terms(selector), _) => selector.each(field, &mut |_, term| {
+            (Condition::Terms(selector), _) => selector.for_each_term(field, &mut |_, term| {
                 field.each_with(term, |doc| found.insert(doc))
             })?,
             (Condition::Codes(ranges), Some(column)) => {
@@ -432,7 +442,7 @@ impl Condition {
             }
             (Condition::Codes(_), _) => {}
             (Condition::Related(relation, bounds), _) => {
-                Selector::prefix("").each(field, &mut |text, term| {
+                Selector::prefix("").for_each_term(field, &mut |text, term| {
                     if relation.holds(text, *bounds) {
                         field.each_with(term, |doc| found.insert(doc))?;
                     }

@@ -98,7 +98,7 @@ impl Selector {
     }
 
     /// Visits the selected terms of a part, including those of hidden documents.
-    pub fn each(&self, field: &PartField, visit: Visit<'_>) -> Result<(), Error> {
+    pub fn for_each_term(&self, field: &PartField, visit: Visit<'_>) -> Result<(), Error> {
         super::stop::check()?;
         let (lower, upper) = match self {
             _ if field.terms.is_none() => return Ok(()),
@@ -228,7 +228,7 @@ impl View {
     ) -> Result<BTreeMap<String, u64>, Error> {
         let mut counts = BTreeMap::new();
         for (part, live) in &self.parts {
-            selector.each(part.field(slot), &mut |text, term| {
+            selector.for_each_term(part.field(slot), &mut |text, term| {
                 *counts.entry(text.to_owned()).or_default() +=
                     u64::from(live.count_with(part, slot, term)?);
                 Ok(())

@@ -63,9 +63,9 @@ impl Sort {
         }
     }
 
-    fn compare(&self, one: &Key, other: &Key) -> Ordering {
+    fn compare(&self, left: &Key, other: &Key) -> Ordering {
         let rank = |key: &Key, value| self.rank((*key != Key::Missing).then_some(value));
-        rank(one, one.cmp(other) as i128).cmp(&rank(other, 0))
+        rank(left, left.cmp(other) as i128).cmp(&rank(other, 0))
     }
 }
 
@@ -124,7 +124,7 @@ impl<'a> Level<'a> {
             }
             (_, _, Some((field, _))) if field.kind.is_numeric() => {
                 let number = match key {
-                    Key::Whole(whole) if field.kind != Kind::Real => Number::Whole(*whole),
+                    Key::Whole(integer) if field.kind != Kind::Real => Number::Whole(*integer),
                     _ => field.number(&key.to_string())?,
                 };
                 2 * i128::from(layout::code(number))
@@ -153,7 +153,9 @@ impl<'a> Level<'a> {
             match (&self.sort.by, self.field.zip(self.code(address.doc))) {
                 (By::Score, _) => Key::Real(score.into()),
                 (By::Written, _) => Key::Whole(written(matches.part, address)),
-                (_, Some(((field, here), code))) => Key::decode(field, here, &[code])?.remove(0),
+                (_, Some(((field, part_field), code))) => {
+                    Key::decode(field, part_field, &[code])?.remove(0)
+                }
                 (_, None) => Key::Missing,
             },
         )
@@ -199,7 +201,7 @@ impl Matching<'_> {
         // Blocks of documents, each with the best rank that it may contain.
         let mut blocks = Vec::new();
         for part @ (first, _, level) in &parts {
-            match level.field.and_then(|(_, here)| here.zones()) {
+            match level.field.and_then(|(_, part_field)| part_field.zones()) {
                 Some(zones) => blocks.extend(zones.iter().map(|zone| {
                     (
                         rank(Some(zone.lowest)).min(rank(Some(zone.highest))),
@@ -300,7 +302,7 @@ impl<'a> Sorted<'a> {
             if !matches.live.hidden.has(doc)
                 && page
                     .least_score
-                    .is_none_or(|least| matches.cursor.score() >= least)
+                    .is_none_or(|min_score| matches.cursor.score() >= min_score)
             {
                 self.total += 1;
                 ranks.clear();
@@ -348,10 +350,10 @@ impl<'a> Sorted<'a> {
 
     /// Keeps only the top hits across all parts so far.
     fn cut(&mut self) {
-        self.hits.sort_by(|one, other| {
-            let levels = self.sorts.iter().zip(one.keys.iter().zip(&other.keys));
-            levels.fold(Ordering::Equal, |order, (sort, (one, other))| {
-                order.then_with(|| sort.compare(one, other))
+        self.hits.sort_by(|left, other| {
+            let levels = self.sorts.iter().zip(left.keys.iter().zip(&other.keys));
+            levels.fold(Ordering::Equal, |order, (sort, (left, other))| {
+                order.then_with(|| sort.compare(left, other))
             })
         });
         self.hits.truncate(self.page.size);

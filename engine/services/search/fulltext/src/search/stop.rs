@@ -6,7 +6,7 @@ use std::sync::Weak;
 scoped_tls_hkt::scoped_thread_local!(static WAITING: Weak<()>);
 
 /// Runs searches, which fail at their next clause or bucket once `waiting` is dropped.
-pub fn while_wanted<T>(waiting: &Weak<()>, work: impl FnOnce() -> T) -> T {
+pub fn with_cancellation<T>(waiting: &Weak<()>, work: impl FnOnce() -> T) -> T {
     WAITING.set(waiting, work)
 }
 

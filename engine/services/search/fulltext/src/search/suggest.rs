@@ -74,7 +74,7 @@ impl View {
                     spellings.extend(
                         tokens
                             .iter()
-                            .filter(|(one, _)| *one == term)
+                            .filter(|(candidate, _)| *candidate == term)
                             .map(|(_, token)| text[token.bytes()].to_lowercase()),
                     );
                 }
@@ -233,23 +233,23 @@ impl View {
             Selector::near(&typed, LevenshteinAutomatonBuilder::build_prefix_dfa)?,
             Vec::new(),
         );
-        for (place, (part, live)) in self
+        for (part_index, (part, live)) in self
             .parts
             .iter()
             .enumerate()
             .filter(|_| !typed.text.is_empty())
         {
-            selector.each(part.field(field.slot), &mut |entry, term| {
-                let mut pieces = entry.splitn(3, '\0').skip(1);
-                let weight: u32 = pieces
+            selector.for_each_term(part.field(field.slot), &mut |entry, term| {
+                let mut parts = entry.splitn(3, '\0').skip(1);
+                let weight: u32 = parts
                     .next()
                     .and_then(|weight| weight.parse().ok())
                     .unwrap_or(1);
-                let text = pieces.next().unwrap_or_default();
+                let text = parts.next().unwrap_or_default();
                 part.field(field.slot).each_with(term, |doc| {
                     found.extend(
                         (!live.hidden.has(doc))
-                            .then(|| (Reverse(weight), text.to_owned(), place, doc)),
+                            .then(|| (Reverse(weight), text.to_owned(), part_index, doc)),
                     )
                 })
             })?;
@@ -257,11 +257,11 @@ impl View {
         found.sort_unstable();
         Ok(found
             .into_iter()
-            .map(|(Reverse(weight), text, place, doc)| {
+            .map(|(Reverse(weight), text, part_index, doc)| {
                 Ok(Completion {
                     text,
                     weight,
-                    document: self.parts[place].0.document(doc)?,
+                    document: self.parts[part_index].0.document(doc)?,
                 })
             }))
     }

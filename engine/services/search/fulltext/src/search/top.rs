@@ -187,11 +187,11 @@ impl<'a> Best<'a> {
             first,
             ..
         } = matches;
-        let (mut doc, mut raised, least) =
+        let (mut doc, mut raised, min_score) =
             (cursor.doc(), -1.0, self.page.least_score.unwrap_or(0.0));
         while doc != END {
             let score = cursor.score();
-            if !live.hidden.has(doc) && score >= least {
+            if !live.hidden.has(doc) && score >= min_score {
                 self.total += 1;
                 if score > self.floor && (score < ceiling || score == ceiling && doc >= ties_from) {
                     self.add(score, Address { doc, ..first });

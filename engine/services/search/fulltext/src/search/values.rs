@@ -37,7 +37,7 @@ impl Key {
     #[inline]
     pub fn number(&self) -> Option<f64> {
         match self {
-            Key::Whole(whole) => Some(*whole as f64),
+            Key::Whole(integer) => Some(*integer as f64),
             Key::Real(real) => Some(*real),
             Key::Text(_) | Key::Missing => None,
         }
@@ -60,10 +60,10 @@ impl Key {
     /// Decodes column codes, which must be in ascending order.
     pub(super) fn decode(
         field: &Field,
-        here: &PartField,
+        part_field: &PartField,
         codes: &[u64],
     ) -> Result<Vec<Key>, Error> {
-        let Some(keywords) = &here.keywords else {
+        let Some(keywords) = &part_field.keywords else {
             return Ok(codes
                 .iter()
                 .map(|code| Key::of_number(field, *code))
@@ -96,7 +96,7 @@ fn each_keyword(
 impl From<Number> for Key {
     fn from(number: Number) -> Key {
         match number {
-            Number::Whole(whole) => Key::Whole(whole),
+            Number::Whole(integer) => Key::Whole(integer),
             Number::Real(real) => Key::Real(real),
         }
     }
@@ -111,9 +111,9 @@ impl Ord for Key {
             Key::Text(_) => 3,
         };
         match (self, other) {
-            (Key::Whole(one), Key::Whole(other)) => one.cmp(other),
-            (Key::Real(one), Key::Real(other)) => one.total_cmp(other),
-            (Key::Text(one), Key::Text(other)) => one.cmp(other),
+            (Key::Whole(left), Key::Whole(other)) => left.cmp(other),
+            (Key::Real(left), Key::Real(other)) => left.total_cmp(other),
+            (Key::Text(left), Key::Text(other)) => left.cmp(other),
             _ => kind(self).cmp(&kind(other)),
         }
     }
@@ -136,7 +136,7 @@ impl Eq for Key {}
 impl fmt::Display for Key {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Key::Whole(whole) => write!(f, "{whole}"),
+            Key::Whole(integer) => write!(f, "{integer}"),
             Key::Real(real) => write!(f, "{real:?}"),
             Key::Text(text) => f.write_str(text),
             Key::Missing => Ok(()),
@@ -205,7 +205,7 @@ impl<'a> Search<'a> {
         documents: &'d [Address],
     ) -> impl Iterator<Item = (Option<(&'a Field, &'a PartField)>, &'d [Address])> {
         documents
-            .chunk_by(|one, next| (one.view, one.part) == (next.view, next.part))
+            .chunk_by(|previous, next| (previous.view, previous.part) == (next.view, next.part))
             .map(move |run| {
                 let field = self.0[run[0].view()].definition.field(name);
                 (
@@ -243,14 +243,18 @@ impl<'a> Search<'a> {
         }
         for (field, run) in self.by_part(name, documents) {
             super::stop::check()?;
-            each_code(field.map(|(_, here)| here), run, |address, code| {
-                visit(
-                    address,
-                    field.zip(code).map_or(Key::Missing, |((field, _), code)| {
-                        Key::of_number(field, code)
-                    }),
-                );
-            });
+            each_code(
+                field.map(|(_, part_field)| part_field),
+                run,
+                |address, code| {
+                    visit(
+                        address,
+                        field.zip(code).map_or(Key::Missing, |((field, _), code)| {
+                            Key::of_number(field, code)
+                        }),
+                    );
+                },
+            );
         }
         Ok(())
     }
@@ -266,9 +270,15 @@ impl<'a> Search<'a> {
         let mut points = Vec::new();
         for (field, run) in self.by_part(name, documents) {
             super::stop::check()?;
-            each_code(field.map(|(_, here)| here), run, |address, code| {
-                points.extend(code.map(|code| (address, Point::decode(tantivy::u64_to_i64(code)))));
-            });
+            each_code(
+                field.map(|(_, part_field)| part_field),
+                run,
+                |address, code| {
+                    points.extend(
+                        code.map(|code| (address, Point::decode(tantivy::u64_to_i64(code)))),
+                    );
+                },
+            );
         }
         Ok(points)
     }
@@ -307,11 +317,19 @@ impl<'a> Search<'a> {
             super::stop::check()?;
             let mut codes = Vec::with_capacity(run.len());
             let missing =
-                each_distinct_code(field.map(|(_, here)| here), run, |_, code| codes.push(code));
+                each_distinct_code(field.map(|(_, part_field)| part_field), run, |_, code| {
+                    codes.push(code)
+                });
             counts.extend((!missing.is_empty()).then_some((Key::Missing, missing.len() as u64)));
-            let Some((field, here)) = field else { continue };
+            let Some((field, part_field)) = field else {
+                continue;
+            };
             let (codes, numbers): (Vec<u64>, Vec<u64>) = tally(codes).into_iter().unzip();
-            counts.extend(Key::decode(field, here, &codes)?.into_iter().zip(numbers));
+            counts.extend(
+                Key::decode(field, part_field, &codes)?
+                    .into_iter()
+                    .zip(numbers),
+            );
             if counts.len() > MAX_GROUPS {
                 add_up(&mut counts, Key::cmp);
                 check_groups(name, counts.len())?;
@@ -323,7 +341,7 @@ impl<'a> Search<'a> {
 
     /// Like [`counts`](Self::counts) without [`Key::Missing`], but keeps only the `size` most frequent values, and of equally
     /// frequent ones the lowest. Also returns the sum of all counts.
-    pub fn most_frequent(
+    pub fn top_counts(
         self,
         name: &str,
         documents: &[Address],
@@ -336,20 +354,20 @@ impl<'a> Search<'a> {
         {
             let mut counts = self.counts(name, documents)?;
             counts.retain(|(key, _)| *key != Key::Missing);
-            return Ok(keep_most_frequent(counts, size));
+            return Ok(keep_top_counts(counts, size));
         }
 
         // The keywords share one buffer, because most of them are dropped.
         let (mut texts, mut counts) = (Vec::new(), Vec::new());
         for (field, run) in self.by_part(name, documents) {
             super::stop::check()?;
-            let Some((here, keywords)) =
-                field.and_then(|(_, here)| Some((here, here.keywords.as_ref()?)))
+            let Some((part_field, keywords)) =
+                field.and_then(|(_, part_field)| Some((part_field, part_field.keywords.as_ref()?)))
             else {
                 continue;
             };
             let mut codes = Vec::with_capacity(run.len());
-            each_distinct_code(Some(here), run, |_, code| codes.push(code));
+            each_distinct_code(Some(part_field), run, |_, code| codes.push(code));
             let (codes, numbers): (Vec<u64>, Vec<u64>) = tally(codes).into_iter().unzip();
             let mut numbers = numbers.into_iter();
             each_keyword(keywords, &codes, |text| {
@@ -361,21 +379,21 @@ impl<'a> Search<'a> {
                 texts.extend_from_slice(text);
             })?;
             if counts.len() > MAX_GROUPS {
-                add_up(&mut counts, |one, other| {
-                    texts[one.clone()].cmp(&texts[other.clone()])
+                add_up(&mut counts, |left, other| {
+                    texts[left.clone()].cmp(&texts[other.clone()])
                 });
                 check_groups(name, counts.len())?;
             }
         }
-        add_up(&mut counts, |one, other| {
-            texts[one.clone()].cmp(&texts[other.clone()])
+        add_up(&mut counts, |left, other| {
+            texts[left.clone()].cmp(&texts[other.clone()])
         });
-        let (kept, total) = keep_most_frequent(counts, size);
+        let (top, total) = keep_top_counts(counts, size);
         let key = |text: std::ops::Range<usize>| {
             Key::Text(String::from_utf8_lossy(&texts[text]).into_owned())
         };
         Ok((
-            kept.into_iter()
+            top.into_iter()
                 .map(|(text, count)| (key(text), count))
                 .collect(),
             total,
@@ -396,7 +414,7 @@ impl<'a> Search<'a> {
         self,
         name: &str,
         documents: &[Address],
-        wanted: Option<&[Key]>,
+        requested: Option<&[Key]>,
     ) -> Result<BTreeMap<Key, Vec<Address>>, Error> {
         self.groupable(name)?;
         let mut groups = BTreeMap::<Key, Vec<Address>>::new();
@@ -405,53 +423,64 @@ impl<'a> Search<'a> {
             super::stop::check()?;
             match field {
                 None => missing.extend(run),
-                Some((field, here)) if field.slot == 0 || field.kind == Kind::Text => {
-                    missing.extend(group_by_terms(here, run, &mut groups)?)
+                Some((field, part_field)) if field.slot == 0 || field.kind == Kind::Text => {
+                    missing.extend(group_by_terms(part_field, run, &mut groups)?)
                 }
-                Some((field, here)) => {
+                Some((field, part_field)) => {
                     // For few documents, the table below would cost more than it saves.
-                    let keywords = here
+                    let keywords = part_field
                         .keywords
                         .as_ref()
                         .filter(|keywords| keywords.num_terms() <= 16 * run.len());
-                    let wanted = wanted.zip(keywords).map(|(keys, keywords)| {
+                    let requested = requested.zip(keywords).map(|(keys, keywords)| {
                         let ordinals = keys.iter().filter_map(|key| {
                             keywords.dictionary().term_ord(key.to_string()).transpose()
                         });
                         ordinals.collect::<Result<BTreeSet<u64>, _>>()
                     });
-                    let wanted = wanted.transpose()?;
+                    let requested = requested.transpose()?;
                     let mut found: Vec<(u64, Vec<Address>)> = Vec::new();
-                    if let Some(wanted) = wanted {
+                    if let Some(requested) = requested {
                         // Ordinals are dense, so a table finds the group of each.
-                        let mut places =
-                            vec![u32::MAX; wanted.last().map_or(0, |last| *last as usize + 1)];
+                        let mut indexes =
+                            vec![u32::MAX; requested.last().map_or(0, |last| *last as usize + 1)];
                         (0..)
-                            .zip(&wanted)
-                            .for_each(|(place, code)| places[*code as usize] = place);
-                        found.extend(wanted.into_iter().map(|code| (code, Vec::new())));
-                        missing.extend(each_distinct_code(Some(here), run, |address, code| {
-                            if let Some((_, group)) = places
-                                .get(code as usize)
-                                .and_then(|place| found.get_mut(*place as usize))
-                            {
-                                group.push(address);
-                            }
-                        }));
+                            .zip(&requested)
+                            .for_each(|(index, code)| indexes[*code as usize] = index);
+                        found.extend(requested.into_iter().map(|code| (code, Vec::new())));
+                        missing.extend(each_distinct_code(
+                            Some(part_field),
+                            run,
+                            |address, code| {
+                                if let Some((_, group)) = indexes
+                                    .get(code as usize)
+                                    .and_then(|index| found.get_mut(*index as usize))
+                                {
+                                    group.push(address);
+                                }
+                            },
+                        ));
                         found.retain(|(_, group)| !group.is_empty());
                     } else {
-                        let mut places = FnvHashMap::default();
-                        missing.extend(each_distinct_code(Some(here), run, |address, code| {
-                            let place = *places.entry(code).or_insert_with(|| {
-                                found.push((code, Vec::new()));
-                                found.len() - 1
-                            });
-                            found[place].1.push(address);
-                        }));
+                        let mut indexes = FnvHashMap::default();
+                        missing.extend(each_distinct_code(
+                            Some(part_field),
+                            run,
+                            |address, code| {
+                                let index = *indexes.entry(code).or_insert_with(|| {
+                                    found.push((code, Vec::new()));
+                                    found.len() - 1
+                                });
+                                found[index].1.push(address);
+                            },
+                        ));
                     }
                     found.sort_unstable_by_key(|(code, _)| *code);
                     let (codes, found): (Vec<u64>, Vec<_>) = found.into_iter().unzip();
-                    for (key, group) in Key::decode(field, here, &codes)?.into_iter().zip(found) {
+                    for (key, group) in Key::decode(field, part_field, &codes)?
+                        .into_iter()
+                        .zip(found)
+                    {
                         groups.entry(key).or_default().extend(group);
                     }
                 }
@@ -475,21 +504,21 @@ fn check_groups(name: &str, count: usize) -> Result<(), Error> {
 
 /// Sorts counts by key, and adds those of equal keys. The sort takes advantage of each part's sorted run.
 fn add_up<K>(counts: &mut Vec<(K, u64)>, compare: impl Fn(&K, &K) -> Ordering) {
-    counts.sort_by(|(one, _), (other, _)| compare(one, other));
-    counts.dedup_by(|(key, count), (kept, sum)| {
-        let is_same = compare(key, kept).is_eq();
+    counts.sort_by(|(left, _), (other, _)| compare(left, other));
+    counts.dedup_by(|(key, count), (previous, sum)| {
+        let is_same = compare(key, previous).is_eq();
         *sum += if is_same { *count } else { 0 };
         is_same
     });
 }
 
 /// Keeps the `size` highest counts, and of equal ones the first. Also returns the sum of all counts.
-fn keep_most_frequent<K>(mut counts: Vec<(K, u64)>, size: usize) -> (Vec<(K, u64)>, u64) {
+fn keep_top_counts<K>(mut counts: Vec<(K, u64)>, size: usize) -> (Vec<(K, u64)>, u64) {
     let mut numbers = Vec::from_iter(counts.iter().map(|(_, count)| *count));
     let total = numbers.iter().sum();
     if size < numbers.len() {
         let (higher, &mut limit, _) =
-            numbers.select_nth_unstable_by(size, |one, other| other.cmp(one));
+            numbers.select_nth_unstable_by(size, |left, other| other.cmp(left));
         let mut ties = 0..higher.iter().filter(|count| **count == limit).count();
         counts.retain(|(_, count)| *count > limit || *count == limit && ties.next().is_some());
     }
@@ -526,12 +555,12 @@ fn group_by_terms(
     groups: &mut BTreeMap<Key, Vec<Address>>,
 ) -> Result<Vec<Address>, Error> {
     let mut has_terms = vec![false; run.len()];
-    Selector::prefix("").each(field, &mut |text, term| {
+    Selector::prefix("").for_each_term(field, &mut |text, term| {
         let mut group = Vec::new();
         field.each_with(term, |doc| {
-            if let Ok(place) = run.binary_search_by_key(&doc, |address| address.doc) {
-                has_terms[place] = true;
-                group.push(run[place]);
+            if let Ok(index) = run.binary_search_by_key(&doc, |address| address.doc) {
+                has_terms[index] = true;
+                group.push(run[index]);
             }
         })?;
         if !group.is_empty() {

@@ -280,7 +280,7 @@ impl Store {
         (self.common.applied, self.common.now) = (number, now.max(self.common.now));
         self.expire();
         let done = change(self, disk)?;
-        self.tidy(disk)?;
+        self.enforce_memory_limits(disk)?;
         Ok(done)
     }
 
@@ -434,7 +434,7 @@ impl Store {
         };
         let written = self.write_to(disk, &name, &id, &write, self.common.now)?;
         if self.is_buffer_full() {
-            self.tidy(disk)?;
+            self.enforce_memory_limits(disk)?;
         }
         Ok(written)
     }

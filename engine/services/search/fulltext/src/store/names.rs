@@ -82,7 +82,7 @@ impl Store {
                     head.aliases
                         .keys()
                         .chain([&head.name])
-                        .any(|one| fits(name, one))
+                        .any(|alias| fits(name, alias))
                 })
                 .peekable();
             if heads.peek().is_none() {

@@ -16,8 +16,8 @@ impl Store {
         let buffers = self.indexes.values().map(|index| index.buffer.bytes);
         let parts = self.indexes.values().flat_map(|index| index.parts.iter());
         let unsaved = parts
-            .filter(|held| held.file.is_none())
-            .map(|held| held.part.packed.bytes());
+            .filter(|entry| entry.file.is_none())
+            .map(|entry| entry.part.packed.bytes());
         self.files.cached_bytes() + buffers.chain(unsaved).sum::<usize>()
     }
 
@@ -27,7 +27,7 @@ impl Store {
     }
 
     /// Enforces the memory limits.
-    pub(super) fn tidy(&mut self, disk: &mut dyn Disk) -> Result<(), Error> {
+    pub(super) fn enforce_memory_limits(&mut self, disk: &mut dyn Disk) -> Result<(), Error> {
         while self.is_buffer_full()
             && let Some(fullest) = self
                 .indexes
@@ -65,13 +65,13 @@ impl Store {
                 .parts
                 .iter()
                 .enumerate()
-                .filter(|(_, held)| held.file.is_none() && held.part.packed.bytes() > above);
-            large.extend(parts.map(|(place, _)| (name.clone(), place)));
+                .filter(|(_, entry)| entry.file.is_none() && entry.part.packed.bytes() > above);
+            large.extend(parts.map(|(position, _)| (name.clone(), position)));
         }
-        for (name, place) in large {
+        for (name, position) in large {
             let (index, mut writer) = (&self.indexes[&name], self.segments.create(disk)?);
             if let Err(error) =
-                index.parts[place]
+                index.parts[position]
                     .part
                     .packed
                     .write(disk, &mut writer, index.head.id)
@@ -82,7 +82,7 @@ impl Store {
             let file = self.segments.finish(disk, writer)?;
             let part = Arc::new(self.open_part(disk, file, &index.definition)?);
             let index = self.index(&name)?;
-            (index.parts[place].part, index.parts[place].file) = (part, Some(file));
+            (index.parts[position].part, index.parts[position].file) = (part, Some(file));
             index.forget_view();
         }
         Ok(())
@@ -105,7 +105,7 @@ impl Store {
     /// replaces some errors with its own, so the message does not tell.
     pub fn cause(&self, error: &Error) -> SegmentsError {
         self.files
-            .damage()
+            .corruption()
             .unwrap_or_else(|| std::io::Error::other(error.clone()).into())
     }
 

@@ -71,7 +71,7 @@ impl Store {
                 Err(error) if error.kind == ErrorKind::Storage => {
                     let cause = self
                         .files
-                        .damage()
+                        .corruption()
                         .filter(|_| self.quarantines)
                         .ok_or(error)?;
                     index.quarantine.insert(Quarantine::new(name, &cause))

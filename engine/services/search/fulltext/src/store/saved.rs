@@ -4,7 +4,7 @@ use super::{Common, Later, Store, StoreOptions};
 use crate::{
     Definition, Error, Mutant,
     files::Files,
-    index::{Deferred, Deletion, Head, Held, Index, Quarantine, Tombstones},
+    index::{Deferred, Deletion, Head, Index, PartEntry, Quarantine, Tombstones},
     reading,
 };
 use fnv::FnvHasher;
@@ -179,7 +179,7 @@ impl Store {
                 .map(|deletions| Some((files.next()?, deletions)));
             let parts: Vec<_> = parts.collect::<Option<_>>().ok_or_else(unreadable)?;
             let opened = parts.iter().map(|(file, deletions)| {
-                Ok(Held::new(
+                Ok(PartEntry::new(
                     self.open_part(disk, *file, &index.definition)?,
                     Some(*file),
                     deletions.clone(),
@@ -192,7 +192,7 @@ impl Store {
                         unopened: parts,
                         ..Quarantine::new(&name, &cause)
                     });
-                    self.files.clear_damage();
+                    self.files.clear_corruption();
                 }
                 Err(error) => return Err(error),
             }
@@ -253,7 +253,7 @@ impl Store {
         self.segments.commit(disk, saved.segments, saved.note)?;
         old.into_iter().for_each(|file| self.segments.forget(file));
         self.indexes.clear();
-        self.files.clear_damage();
+        self.files.clear_corruption();
         self.load(disk)
     }
 

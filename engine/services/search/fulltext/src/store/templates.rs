@@ -180,8 +180,9 @@ impl Store {
         if kind == TemplateKind::Index {
             self.composed(&template)?;
             let overlaps = |other: &Value| {
-                names(other, "index_patterns").any(|one| {
-                    names(&template, "index_patterns").any(|own| fits(one, own) || fits(own, one))
+                names(other, "index_patterns").any(|other_pattern| {
+                    names(&template, "index_patterns")
+                        .any(|own| fits(other_pattern, own) || fits(own, other_pattern))
                 })
             };
             let mut others = self.templates(kind).filter(|(other, _)| *other != name);

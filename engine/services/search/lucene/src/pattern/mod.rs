@@ -154,18 +154,18 @@ impl Pattern {
     /// Returns the state after one more character.
     pub fn step(&mut self, from: PatternState, letter: char) -> PatternState {
         let state = &self.states[from.0 as usize];
-        let place = match state
+        let index = match state
             .steps
             .binary_search_by_key(&letter, |(letter, _)| *letter)
         {
-            Ok(place) => return state.steps[place].1,
+            Ok(index) => return state.steps[index].1,
             Err(_) if self.is_exhausted => return NEVER,
-            Err(place) => place,
+            Err(index) => index,
         };
         let next = self.derive(state.node.clone(), letter);
         self.states[from.0 as usize]
             .steps
-            .insert(place, (letter, next));
+            .insert(index, (letter, next));
         next
     }
 
@@ -181,13 +181,16 @@ impl Pattern {
                 }
                 self.either(ways)
             }
-            Node::Repeat(inner, least, most) => {
+            Node::Repeat(inner, min, max) => {
                 let within = self.step(inner, letter);
-                let rest = self.repeat(inner, least.saturating_sub(1), most.map(|most| most - 1));
+                let rest = self.repeat(inner, min.saturating_sub(1), max.map(|max| max - 1));
                 self.then(within, rest)
             }
             Node::Either(ways) => {
-                let ways = ways.into_iter().map(|way| self.step(way, letter)).collect();
+                let ways = ways
+                    .into_iter()
+                    .map(|branch| self.step(branch, letter))
+                    .collect();
                 self.either(ways)
             }
             Node::Not(inner) => {
@@ -218,8 +221,11 @@ impl Pattern {
                 (self.accepts(second), vec![first, second])
             }
             Node::Then(first, _) => (false, vec![first]),
-            Node::Repeat(inner, least, _) => (least == 0 || self.accepts(inner), vec![inner]),
-            Node::Either(ref ways) => (ways.iter().any(|way| self.accepts(*way)), ways.clone()),
+            Node::Repeat(inner, min, _) => (min == 0 || self.accepts(inner), vec![inner]),
+            Node::Either(ref ways) => (
+                ways.iter().any(|branch| self.accepts(*branch)),
+                ways.clone(),
+            ),
             Node::Not(inner) => (!self.accepts(inner), vec![inner]),
         };
         let levels = stepped
@@ -261,23 +267,23 @@ impl Pattern {
             .rfold(EMPTY, |rest, part| self.then(part, rest))
     }
 
-    fn repeat(&mut self, inner: Id, least: u32, most: Option<u32>) -> Id {
-        match (inner, least, most) {
-            (_, _, Some(most)) if most < least => NEVER,
+    fn repeat(&mut self, inner: Id, min: u32, max: Option<u32>) -> Id {
+        match (inner, min, max) {
+            (_, _, Some(max)) if max < min => NEVER,
             (_, _, Some(0)) => EMPTY,
             (ANY_LETTER, 0, None) => ANYTHING,
-            _ => self.add(Node::Repeat(inner, least, most)),
+            _ => self.add(Node::Repeat(inner, min, max)),
         }
     }
 
     /// Flattens and sorts the alternatives, so that the number of states is finite.
     fn either(&mut self, ways: Vec<Id>) -> Id {
         let mut flat = Vec::new();
-        for way in ways {
-            match &self.states[way.0 as usize].node {
-                _ if way == ANYTHING => return ANYTHING,
+        for branch in ways {
+            match &self.states[branch.0 as usize].node {
+                _ if branch == ANYTHING => return ANYTHING,
                 Node::Either(inner) => flat.extend(inner),
-                _ => flat.push(way),
+                _ => flat.push(branch),
             }
         }
         flat.sort_unstable();
@@ -295,8 +301,8 @@ impl Pattern {
         }
     }
 
-    fn both(&mut self, one: Id, other: Id) -> Id {
-        let misses = vec![self.not(one), self.not(other)];
+    fn both(&mut self, left: Id, other: Id) -> Id {
+        let misses = vec![self.not(left), self.not(other)];
         let misses = self.either(misses);
         self.not(misses)
     }

@@ -20,9 +20,9 @@ pub(super) fn expression(pattern: &mut Pattern, text: &str) -> Read {
         rest: text,
         depth: 0,
     };
-    let whole = reader.alternatives()?;
+    let root = reader.alternatives()?;
     match reader.rest {
-        "" => Ok(whole),
+        "" => Ok(root),
         _ => Err(reader.expected("the end of the pattern")),
     }
 }
@@ -42,10 +42,10 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn expected(&self, what: &str) -> String {
+    fn expected(&self, description: &str) -> String {
         match self.rest {
-            "" => format!("expected {what} at the end"),
-            rest => format!("expected {what} before `{rest}`"),
+            "" => format!("expected {description} at the end"),
+            rest => format!("expected {description} before `{rest}`"),
         }
     }
 
@@ -60,12 +60,12 @@ impl<'a> Reader<'a> {
     fn alternatives(&mut self) -> Read {
         let mut ways = Vec::new();
         while ways.is_empty() || self.take('|') {
-            let mut way = self.sequence()?;
+            let mut branch = self.sequence()?;
             while self.take('&') {
                 let other = self.sequence()?;
-                way = self.pattern.both(way, other);
+                branch = self.pattern.both(branch, other);
             }
-            ways.push(way);
+            ways.push(branch);
         }
         Ok(self.pattern.either(ways))
     }
@@ -85,25 +85,25 @@ impl<'a> Reader<'a> {
             part = self.pattern.not(part);
         }
         loop {
-            let (least, most) = match "?*+{".chars().find(|mark| self.take(*mark)) {
+            let (min, max) = match "?*+{".chars().find(|mark| self.take(*mark)) {
                 Some('?') => (0, Some(1)),
                 Some('*') => (0, None),
                 Some('+') => (1, None),
                 Some(_) => self.counts()?,
                 None => return Ok(part),
             };
-            part = self.pattern.repeat(part, least, most);
+            part = self.pattern.repeat(part, min, max);
         }
     }
 
     fn counts(&mut self) -> Result<(u32, Option<u32>), String> {
-        let least = self.count()?;
-        let most = match self.take(',') {
+        let min = self.count()?;
+        let max = match self.take(',') {
             true if self.rest.starts_with('}') => None,
             true => Some(self.count()?),
-            false => Some(least),
+            false => Some(min),
         };
-        self.expect('}').map(|()| (least, most))
+        self.expect('}').map(|()| (min, max))
     }
 
     fn count(&mut self) -> Result<u32, String> {
@@ -217,22 +217,22 @@ impl<'a> Reader<'a> {
     /// Parses `<1-100>`. If both bounds have the same number of digits, a match must have that many. Otherwise it may
     /// have leading zeros.
     fn interval(&mut self) -> Read {
-        let (one, other) = self
+        let (first, other) = self
             .until(|letter| letter == '>')
             .split_once('-')
             .unwrap_or_default();
-        let (Ok(from), Ok(to)) = (one.parse::<u32>(), other.parse::<u32>()) else {
+        let (Ok(from), Ok(to)) = (first.parse::<u32>(), other.parse::<u32>()) else {
             return Err(self.expected("two numbers, as in <1-100>,"));
         };
         self.expect('>')?;
         let (from, to) = (u64::from(from.min(to)), u64::from(from.max(to)));
         let (digits, zero) = (to.max(1).ilog10() + 1, self.pattern.letter('0'));
-        let (least, zeros) = match one.len() == other.len() {
-            true => (digits, Some(one.len() as u32 - digits)),
+        let (min_digits, zeros) = match first.len() == other.len() {
+            true => (digits, Some(first.len() as u32 - digits)),
             false => (1, None),
         };
         let zeros = self.pattern.repeat(zero, zeros.unwrap_or(0), zeros);
-        let ways = (least..=digits)
+        let ways = (min_digits..=digits)
             .map(|digits| self.numbers(from, to, digits))
             .collect();
         let ways = self.pattern.either(ways);

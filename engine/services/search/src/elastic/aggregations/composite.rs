@@ -20,13 +20,13 @@ struct Part<'a> {
 }
 
 impl Part<'_> {
-    fn compare(&self, one: &Key, other: &Key) -> Ordering {
+    fn compare(&self, left: &Key, other: &Key) -> Ordering {
         let is_last = |key: &Key| (*key == Key::Missing) == (self.is_missing_last == Some(true));
-        is_last(one).cmp(&is_last(other)).then_with(|| {
+        is_last(left).cmp(&is_last(other)).then_with(|| {
             if self.is_descending {
-                other.cmp(one)
+                other.cmp(left)
             } else {
-                one.cmp(other)
+                left.cmp(other)
             }
         })
     }
@@ -65,7 +65,7 @@ impl Part<'_> {
         from: Option<&Key>,
         limit: usize,
     ) -> Result<Vec<(Key, Vec<Address>)>, Error> {
-        let is_wanted = |key: &Key| {
+        let is_selected = |key: &Key| {
             (*key != Key::Missing || self.is_missing_last.is_some())
                 && from.is_none_or(|from| self.compare(key, from).is_ge())
         };
@@ -94,7 +94,7 @@ impl Part<'_> {
                     .counts(documents)?
                     .into_iter()
                     .map(|(key, _)| key)
-                    .filter(is_wanted)
+                    .filter(is_selected)
                     .collect();
                 if self.is_descending {
                     keys.reverse();
@@ -111,8 +111,8 @@ impl Part<'_> {
                     .collect()
             }
         };
-        groups.retain(|(key, _)| is_wanted(key));
-        groups.sort_by(|(one, _), (other, _)| self.compare(one, other));
+        groups.retain(|(key, _)| is_selected(key));
+        groups.sort_by(|(left, _), (other, _)| self.compare(left, other));
         Ok(groups)
     }
 }
@@ -199,7 +199,7 @@ impl<'a> Aggregation<'a> {
         if let Some((_, twin)) = parts
             .iter()
             .enumerate()
-            .find(|(place, part)| parts[..*place].iter().any(|other| other.name == part.name))
+            .find(|(index, part)| parts[..*index].iter().any(|other| other.name == part.name))
         {
             return Err(format!(
                 "Composite source names must be unique, found duplicates: [{}]",

@@ -7,16 +7,16 @@ use serde_json::{Value, json};
 use std::rc::Rc;
 
 /// The number of filters whose matches are cached during a search.
-const KEPT_FILTERS: usize = 8;
+const CACHED_FILTERS: usize = 8;
 /// The maximum number of filters in an adjacency matrix.
 const MAX_MATRIX_FILTERS: usize = 100;
 
 /// Returns the documents that are in both sorted lists.
-fn intersection(one: &[Address], other: &[Address]) -> Vec<Address> {
-    let (short, long) = if one.len() < other.len() {
-        (one, other)
+fn intersection(left: &[Address], other: &[Address]) -> Vec<Address> {
+    let (short, long) = if left.len() < other.len() {
+        (left, other)
     } else {
-        (other, one)
+        (other, left)
     };
     if short.len() * 16 < long.len() {
         return short
@@ -43,8 +43,8 @@ impl Aggregation<'_> {
             filters,
             ..
         } = self.scope;
-        let mut kept = filters.borrow_mut();
-        let matches = match kept
+        let mut cache = filters.borrow_mut();
+        let matches = match cache
             .iter()
             .find(|(own, known, _)| own.as_deref() == path && known == query)
         {
@@ -55,8 +55,8 @@ impl Aggregation<'_> {
                     .at(path)
                     .addresses()?
                     .into();
-                kept.push((path.map(str::to_owned), query.clone(), matches.clone()));
-                kept.truncate(KEPT_FILTERS);
+                cache.push((path.map(str::to_owned), query.clone(), matches.clone()));
+                cache.truncate(CACHED_FILTERS);
                 matches
             }
         };
@@ -191,8 +191,8 @@ impl Aggregation<'_> {
             .collect::<Result<Vec<_>, Error>>()?;
 
         let mut buckets = std::collections::BTreeMap::new();
-        for (place, (name, documents)) in sets.iter().enumerate() {
-            let pairs = sets[place + 1..].iter().map(|(other, more)| {
+        for (index, (name, documents)) in sets.iter().enumerate() {
+            let pairs = sets[index + 1..].iter().map(|(other, more)| {
                 (
                     format!("{name}{separator}{other}"),
                     intersection(documents, more),

@@ -120,7 +120,7 @@ impl Histogram {
         source: &Source<'_>,
         documents: &[Address],
     ) -> Result<BTreeMap<i64, Vec<Address>>, Error> {
-        let mut places = BTreeMap::new();
+        let mut indexes = BTreeMap::new();
         let mut buckets: Vec<(i64, Range<f64>, Vec<Address>)> = Vec::new();
         let mut current = 0;
         let mut invalid = None;
@@ -132,7 +132,7 @@ impl Histogram {
                 let Some(bucket) = self.bucket(number) else {
                     return invalid = Some(number);
                 };
-                current = *places.entry(bucket).or_insert_with(|| {
+                current = *indexes.entry(bucket).or_insert_with(|| {
                     buckets.push((bucket, self.span(bucket).unwrap_or(0.0..0.0), Vec::new()));
                     buckets.len() - 1
                 });

@@ -56,12 +56,12 @@ impl Aggregation<'_> {
             "median_absolute_deviation" => {
                 // It tunes an approximation, but the result is exact here.
                 self.options.number("compression")?;
-                let place = (numbers.len() as f64 - 1.0) / 2.0;
-                let middle = interpolated(&mut numbers, place).unwrap_or(0.0);
+                let position = (numbers.len() as f64 - 1.0) / 2.0;
+                let middle = interpolated(&mut numbers, position).unwrap_or(0.0);
                 numbers
                     .iter_mut()
                     .for_each(|number| *number = (*number - middle).abs());
-                return Ok(json!({"value": interpolated(&mut numbers, place)}));
+                return Ok(json!({"value": interpolated(&mut numbers, position)}));
             }
             _ => {}
         }
@@ -74,19 +74,19 @@ impl Aggregation<'_> {
             ("avg", average),
             ("sum", Some(total)),
         ];
-        let mut answer = json!({});
+        let mut output = json!({});
         match (
             self.kind,
             basics.iter().find(|(name, _)| *name == self.kind),
         ) {
-            (_, Some((_, number))) => source.set(&mut answer, "value", *number),
-            ("value_count", _) => answer["value"] = count.into(),
+            (_, Some((_, number))) => source.set(&mut output, "value", *number),
+            ("value_count", _) => output["value"] = count.into(),
 
             _ => {
-                answer["count"] = count.into();
+                output["count"] = count.into();
                 basics
                     .iter()
-                    .for_each(|(name, number)| source.set(&mut answer, name, *number));
+                    .for_each(|(name, number)| source.set(&mut output, name, *number));
             }
         }
         if self.kind == "extended_stats" {
@@ -99,22 +99,22 @@ impl Aggregation<'_> {
                 return Err(self.options.wrong("sigma", "0 or more").into());
             }
             let squares = sum(all().map(|number| (number - average) * (number - average)));
-            answer["sum_of_squares"] = sum(all().map(|number| number * number)).into();
+            output["sum_of_squares"] = sum(all().map(|number| number * number)).into();
             for (suffix, count) in [
                 ("", count),
                 ("_population", count),
                 ("_sampling", count.saturating_sub(1)),
             ] {
                 let variance = squares / count as f64;
-                answer[format!("variance{suffix}")] = variance.into();
-                answer[format!("std_deviation{suffix}")] = variance.sqrt().into();
-                answer["std_deviation_bounds"][format!("upper{suffix}")] =
+                output[format!("variance{suffix}")] = variance.into();
+                output[format!("std_deviation{suffix}")] = variance.sqrt().into();
+                output["std_deviation_bounds"][format!("upper{suffix}")] =
                     (average + sigma * variance.sqrt()).into();
-                answer["std_deviation_bounds"][format!("lower{suffix}")] =
+                output["std_deviation_bounds"][format!("lower{suffix}")] =
                     (average - sigma * variance.sqrt()).into();
             }
         }
-        Ok(answer)
+        Ok(output)
     }
 
     /// Computes exact percentiles, or for `percentile_ranks` the percentage of numbers up to each value.
@@ -147,12 +147,12 @@ impl Aggregation<'_> {
             } else {
                 // A histogram does not interpolate.
                 let rank = (point / 100.0 * numbers.len() as f64).ceil().max(1.0) - 1.0;
-                let place = if self.options.get("hdr").is_some() {
+                let position = if self.options.get("hdr").is_some() {
                     rank
                 } else {
                     point / 100.0 * (numbers.len() as f64 - 1.0)
                 };
-                let value = interpolated(&mut numbers, place);
+                let value = interpolated(&mut numbers, position);
                 source.set(&mut keyed, &format!("{point:?}"), value);
                 value
             };
@@ -186,10 +186,10 @@ impl Aggregation<'_> {
             );
         }
         let pairs = values.iter().filter_map(|(address, value)| {
-            let place = weights
+            let index = weights
                 .binary_search_by_key(address, |(address, _)| *address)
                 .ok()?;
-            Some((value, weights[place].1))
+            Some((value, weights[index].1))
         });
         Ok(
             json!({"value": sum(pairs.clone().map(|(value, weight)| value * weight)) / sum(pairs.map(|(_, weight)| weight))}),
@@ -242,9 +242,9 @@ fn extent(numbers: impl Iterator<Item = f64>) -> Option<(f64, f64)> {
 }
 
 /// Returns the number at a fractional index in ascending order. It reorders the numbers.
-fn interpolated(numbers: &mut [f64], place: f64) -> Option<f64> {
-    numbers.get(place as usize)?;
-    let (_, below, higher) = numbers.select_nth_unstable_by(place as usize, f64::total_cmp);
+fn interpolated(numbers: &mut [f64], position: f64) -> Option<f64> {
+    numbers.get(position as usize)?;
+    let (_, below, higher) = numbers.select_nth_unstable_by(position as usize, f64::total_cmp);
     let above = higher.iter().copied().reduce(f64::min).unwrap_or(*below);
-    Some(*below + (above - *below) * place.fract())
+    Some(*below + (above - *below) * position.fract())
 }

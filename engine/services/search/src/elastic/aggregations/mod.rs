@@ -9,7 +9,7 @@ mod ranges;
 mod source;
 mod terms;
 
-use super::hits::{Scope, Wanted};
+use super::hits::{HitsRequest, Scope};
 use holdfast_fulltext::{
     Address, Clause, Error, Kind,
     lucene::Query,
@@ -66,10 +66,10 @@ struct Named<'a> {
 }
 
 fn read_named(all: &Value) -> Result<Vec<Named<'_>>, String> {
-    let read = |(name, one)| {
-        let one = Options::of(name, one)?;
-        let (inner, meta) = (one.either("aggs", "aggregations")?, one.get("meta"));
-        let (kind, body) = one.other("one aggregation type")?;
+    let read = |(name, entry)| {
+        let entry = Options::of(name, entry)?;
+        let (inner, meta) = (entry.either("aggs", "aggregations")?, entry.get("meta"));
+        let (kind, body) = entry.other("one aggregation type")?;
         let known = [
             &MULTI_BUCKET[..],
             &SINGLE_BUCKET,
@@ -137,7 +137,7 @@ pub(super) fn of_search(
 /// Computes named aggregations, except for the pipelines that their parent applies.
 fn of(scope: Scope<'_>, all: &Value, documents: &[Address]) -> Result<Value, Error> {
     let all = read_named(all)?;
-    let mut answers = Map::new();
+    let mut outputs = Map::new();
     for named in all
         .iter()
         .filter(|named| !pipelines::is_pipeline(named.kind))
@@ -149,27 +149,27 @@ fn of(scope: Scope<'_>, all: &Value, documents: &[Address]) -> Result<Value, Err
             inner: named.inner,
             documents,
         };
-        let answer = if named.kind == "filter" {
+        let output = if named.kind == "filter" {
             aggregation.bucket(&aggregation.matching(named.body)?)?
         } else {
-            aggregation.answer()?
+            aggregation.evaluate()?
         };
-        answers.insert(
+        outputs.insert(
             scope.key(aggregation.type_name()?, named.name),
-            named.with_meta(answer),
+            named.with_meta(output),
         );
     }
-    let mut answers = answers.into();
-    pipelines::add_siblings(scope, &all, &mut answers)?;
-    Ok(answers)
+    let mut outputs = outputs.into();
+    pipelines::add_siblings(scope, &all, &mut outputs)?;
+    Ok(outputs)
 }
 
 impl Named<'_> {
-    fn with_meta(&self, mut answer: Value) -> Value {
+    fn with_meta(&self, mut output: Value) -> Value {
         if let Some(meta) = self.meta {
-            answer["meta"] = meta.clone();
+            output["meta"] = meta.clone();
         }
-        answer
+        output
     }
 }
 
@@ -207,8 +207,8 @@ struct Aggregation<'a> {
 }
 
 impl<'a> Aggregation<'a> {
-    fn answer(&self) -> Result<Value, Error> {
-        let mut answer = match self.kind {
+    fn evaluate(&self) -> Result<Value, Error> {
+        let mut output = match self.kind {
             "terms" | "rare_terms" => self.terms()?,
             "multi_terms" => self.multi_terms()?,
             "composite" => self.composite()?,
@@ -221,18 +221,18 @@ impl<'a> Aggregation<'a> {
             "top_hits" => self.top_hits()?,
             _ => self.metric()?,
         };
-        if let Some(Value::Array(buckets)) = answer.get_mut("buckets") {
+        if let Some(Value::Array(buckets)) = output.get_mut("buckets") {
             if buckets.is_empty() {
                 // Without buckets the sub-aggregations were never parsed, but they must be validated regardless of the documents.
                 of(self.scope, self.inner, &[])?;
             }
             pipelines::apply_to_buckets(self.scope, self.kind, &read_named(self.inner)?, buckets)?;
             if self.is_keyed()? {
-                answer["buckets"] = buckets.drain(..).map(|bucket| self.keyed(bucket)).collect();
+                output["buckets"] = buckets.drain(..).map(|bucket| self.keyed(bucket)).collect();
             }
         }
         self.options.finish()?;
-        Ok(answer)
+        Ok(output)
     }
 
     /// Returns whether the buckets are returned as an object.
@@ -320,7 +320,7 @@ impl<'a> Aggregation<'a> {
             let score = |root: &Address| {
                 scores
                     .binary_search_by_key(root, |(address, _)| *address)
-                    .map_or(0.0, |place| scores[place].1)
+                    .map_or(0.0, |index| scores[index].1)
             };
             let own = |view| {
                 self.documents
@@ -334,7 +334,8 @@ impl<'a> Aggregation<'a> {
                 .map(|view| Clause::scored("top_hits", own(view), Query::Nothing))
                 .collect::<Result<_, _>>()?;
         }
-        let hits = Wanted::read(self.scope, &self.options, 3)?.among(&clauses, self.documents)?;
+        let hits =
+            HitsRequest::read(self.scope, &self.options, 3)?.among(&clauses, self.documents)?;
         self.scope.budget.parse(&hits)
     }
 }

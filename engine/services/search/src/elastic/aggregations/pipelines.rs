@@ -215,18 +215,18 @@ pub(super) fn apply_to_buckets(
 pub(super) fn add_siblings(
     scope: Scope<'_>,
     all: &[Named<'_>],
-    answers: &mut Value,
+    outputs: &mut Value,
 ) -> Result<(), String> {
     for pipeline in in_order(all, &SIBLING)? {
         let Named { name, kind, .. } = pipeline.named;
-        let answer = pipeline.summary(answers)?;
+        let output = pipeline.summary(outputs)?;
         pipeline.options.finish()?;
         let type_name = match kind {
             "min_bucket" | "max_bucket" => "bucket_metric_value",
             "stats_bucket" => kind,
             _ => "simple_value",
         };
-        answers[scope.key(type_name, name)] = pipeline.named.with_meta(answer);
+        outputs[scope.key(type_name, name)] = pipeline.named.with_meta(output);
     }
     Ok(())
 }
@@ -267,14 +267,14 @@ impl Pipeline<'_> {
                 .filter(|count| *count > 0)
                 .ok_or_else(|| format!("[{name}] must be a positive, non-zero integer."))
         };
-        let difference = |place: usize, lag: usize| {
+        let difference = |index: usize, lag: usize| {
             Some(
-                numbers[place]
-                    .zip(numbers[place.checked_sub(lag)?])
+                numbers[index]
+                    .zip(numbers[index.checked_sub(lag)?])
                     .map(|(own, earlier)| own - earlier),
             )
         };
-        let places = 0..numbers.len();
+        let indexes = 0..numbers.len();
         Ok(match self.named.kind {
             "cumulative_sum" => {
                 let sums = numbers.iter().scan(0.0, |sum, number| {
@@ -283,11 +283,11 @@ impl Pipeline<'_> {
                 });
                 sums.collect()
             }
-            "derivative" => places.map(|place| difference(place, 1)).collect(),
+            "derivative" => indexes.map(|index| difference(index, 1)).collect(),
             "serial_diff" => {
                 let lag = positive("lag", Some(1))?;
-                places
-                    .map(|place| difference(place, lag).filter(Option::is_some))
+                indexes
+                    .map(|index| difference(index, lag).filter(Option::is_some))
                     .collect()
             }
             _ => self.moving(&numbers, positive("window", None)?)?,
@@ -302,13 +302,13 @@ impl Pipeline<'_> {
             .parsed::<i32>("shift", "an integer")?
             .unwrap_or(0) as isize;
         let present: Vec<f64> = numbers.iter().flatten().copied().collect();
-        let mut places = 0_usize..;
+        let mut indexes = 0_usize..;
         let result = |number: &Option<f64>| {
-            let Some(place) = number.and_then(|_| places.next()) else {
+            let Some(index) = number.and_then(|_| indexes.next()) else {
                 return Ok(None);
             };
             let [start, end] = [shift - window as isize, shift]
-                .map(|offset| place.saturating_add_signed(offset).min(present.len()));
+                .map(|offset| index.saturating_add_signed(offset).min(present.len()));
             Ok(Some(script.of_window(&present[start..end])?.as_f64()))
         };
         numbers.iter().map(result).collect()
@@ -390,12 +390,12 @@ impl Pipeline<'_> {
         };
         let mut rows: Vec<usize> = (0..buckets.len()).filter(|row| !has_gap(row)).collect();
         let key = |row: usize| crate::elastic::sort::key_of(&buckets[row]["key"]);
-        rows.sort_by(|one, other| {
+        rows.sort_by(|left, other| {
             let orders = levels.iter().map(|(numbers, is_descending)| {
                 let order = numbers.as_ref().map_or_else(
-                    || key(*one).cmp(&key(*other)),
+                    || key(*left).cmp(&key(*other)),
                     |numbers| {
-                        numbers[*one]
+                        numbers[*left]
                             .unwrap_or(0.0)
                             .total_cmp(&numbers[*other].unwrap_or(0.0))
                     },

@@ -49,10 +49,10 @@ impl Aggregation<'_> {
             ranges.push((bounds, range.text("key")?, Vec::new()));
             range.finish()?;
         }
-        ranges.sort_by(|(one, ..), (other, ..)| {
-            one.start
+        ranges.sort_by(|(left, ..), (other, ..)| {
+            left.start
                 .total_cmp(&other.start)
-                .then(one.end.total_cmp(&other.end))
+                .then(left.end.total_cmp(&other.end))
         });
 
         let mut add = |address, number| {

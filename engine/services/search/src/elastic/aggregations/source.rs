@@ -231,11 +231,11 @@ impl<'a> Source<'a> {
     }
 
     /// Groups sorted documents by value. Those without one are under [`Key::Missing`], unless `missing` is set. Groups that
-    /// are not `wanted` may be omitted.
+    /// are not `requested` may be omitted.
     pub fn groups(
         &self,
         documents: &[Address],
-        wanted: Option<&[Key]>,
+        requested: Option<&[Key]>,
     ) -> Result<BTreeMap<Key, Vec<Address>>, Error> {
         if let Some(values) = self.scripted(documents)? {
             let mut groups = BTreeMap::new();
@@ -246,7 +246,7 @@ impl<'a> Source<'a> {
         }
         let search = self.scope.search;
         if self.name == "_index" {
-            let runs = documents.chunk_by(|one, next| one.view() == next.view());
+            let runs = documents.chunk_by(|previous, next| previous.view() == next.view());
             return Ok(runs
                 .map(|run| {
                     (
@@ -256,7 +256,7 @@ impl<'a> Source<'a> {
                 })
                 .collect());
         }
-        let mut groups = search.groups_among(&self.name, documents, wanted)?;
+        let mut groups = search.groups_among(&self.name, documents, requested)?;
         if let Some(key) = &self.missing
             && let Some(without) = groups.remove(&Key::Missing)
         {
@@ -282,7 +282,7 @@ impl<'a> Source<'a> {
     }
 
     /// Like [`counts`](Self::counts), but may keep only the `size` most frequent values. Also returns the sum of all counts.
-    pub fn most_frequent(
+    pub fn top_counts(
         &self,
         documents: &[Address],
         size: usize,
@@ -292,7 +292,7 @@ impl<'a> Source<'a> {
             let total = counts.iter().map(|(_, count)| count).sum();
             return Ok((counts, total));
         }
-        self.scope.search.most_frequent(&self.name, documents, size)
+        self.scope.search.top_counts(&self.name, documents, size)
     }
 
     fn counts_by_groups(&self) -> bool {
@@ -379,10 +379,10 @@ impl<'a> Source<'a> {
     }
 
     /// Sets a member to a number. For a date, also sets the `_as_string` member.
-    pub fn set(&self, answer: &mut Value, name: &str, number: Option<f64>) {
-        answer[name] = number.into();
+    pub fn set(&self, output: &mut Value, name: &str, number: Option<f64>) {
+        output[name] = number.into();
         if let Some(text) = number.and_then(|number| self.date(number)) {
-            answer[format!("{name}_as_string")] = text.into();
+            output[format!("{name}_as_string")] = text.into();
         }
     }
 }

@@ -93,7 +93,7 @@ impl Aggregation<'_> {
                 .all(|option| self.options.value(option).is_null());
         let (counted, total) = match order.0[..] {
             [(Criterion::Count, true)] if is_unfiltered => {
-                source.most_frequent(self.documents, size)?
+                source.top_counts(self.documents, size)?
             }
             _ => self.eligible(&source, &counts)?,
         };
@@ -105,8 +105,8 @@ impl Aggregation<'_> {
                 documents: Vec::new(),
             })
             .collect();
-        let fill = |groups: &mut [Group<Key>], wanted: Option<&[Key]>| {
-            let mut found = source.groups(self.documents, wanted)?;
+        let fill = |groups: &mut [Group<Key>], requested: Option<&[Key]>| {
+            let mut found = source.groups(self.documents, requested)?;
             groups
                 .iter_mut()
                 .for_each(|group| group.documents = found.remove(&group.key).unwrap_or_default());
@@ -117,8 +117,8 @@ impl Aggregation<'_> {
         }
         let mut groups = self.ordered(groups, &order, size)?;
         if !order.needs_documents() && !self.inner.is_null() {
-            let wanted: Vec<Key> = groups.iter().map(|group| group.key.clone()).collect();
-            fill(&mut groups, Some(&wanted))?;
+            let requested: Vec<Key> = groups.iter().map(|group| group.key.clone()).collect();
+            fill(&mut groups, Some(&requested))?;
         }
 
         let buckets = groups.iter().map(|group| {
@@ -146,8 +146,8 @@ impl Aggregation<'_> {
                     .into_iter()
                     .map(|(key, _)| (key, 0)),
             );
-            counted.sort_by(|(one, _), (other, _)| one.cmp(other));
-            counted.dedup_by(|(next, _), (kept, _)| next == kept);
+            counted.sort_by(|(left, _), (other, _)| left.cmp(other));
+            counted.dedup_by(|(next, _), (previous, _)| next == previous);
         }
         ["include", "exclude"]
             .into_iter()
@@ -270,8 +270,8 @@ impl Aggregation<'_> {
                 count: 0,
                 documents: Vec::new(),
             }));
-            groups.sort_by(|one, other| one.key.cmp(&other.key));
-            groups.dedup_by(|next, kept| next.key == kept.key);
+            groups.sort_by(|left, other| left.key.cmp(&other.key));
+            groups.dedup_by(|next, previous| next.key == previous.key);
         }
         groups.retain(|group| group.count >= minimum);
         let total = groups.iter().map(|group| group.count).sum();
@@ -361,7 +361,7 @@ impl Aggregation<'_> {
             .iter()
             .map(column)
             .collect::<Result<Vec<Vec<Option<f64>>>, Error>>()?;
-        let compare = |one: &usize, other: &usize| {
+        let compare = |left: &usize, other: &usize| {
             let orders =
                 order
                     .0
@@ -369,16 +369,16 @@ impl Aggregation<'_> {
                     .zip(&columns)
                     .map(|((criterion, is_descending), values)| {
                         let (first, second) = if *is_descending {
-                            (*other, *one)
+                            (*other, *left)
                         } else {
-                            (*one, *other)
+                            (*left, *other)
                         };
                         match criterion {
                             Criterion::Key => first.cmp(&second),
                             Criterion::Count => groups[first].count.cmp(&groups[second].count),
                             Criterion::Value(_) => {
                                 let by_presence =
-                                    values[*one].is_none().cmp(&values[*other].is_none());
+                                    values[*left].is_none().cmp(&values[*other].is_none());
                                 by_presence.then(
                                     values[first]
                                         .unwrap_or(0.0)
@@ -389,19 +389,19 @@ impl Aggregation<'_> {
                     });
             orders
                 .fold(Ordering::Equal, Ordering::then)
-                .then(one.cmp(other))
+                .then(left.cmp(other))
         };
 
-        let mut places: Vec<usize> = (0..groups.len()).collect();
-        if places.len() > size {
-            places.select_nth_unstable_by(size, compare);
-            places.truncate(size);
+        let mut indexes: Vec<usize> = (0..groups.len()).collect();
+        if indexes.len() > size {
+            indexes.select_nth_unstable_by(size, compare);
+            indexes.truncate(size);
         }
-        places.sort_unstable_by(compare);
+        indexes.sort_unstable_by(compare);
         let mut groups: Vec<_> = groups.into_iter().map(Some).collect();
-        Ok(places
+        Ok(indexes
             .into_iter()
-            .filter_map(|place| groups[place].take())
+            .filter_map(|index| groups[index].take())
             .collect())
     }
 

@@ -79,10 +79,11 @@ impl Reader<'_> {
             "match" => {
                 let tokens = analyzer.tokens(&options.required("query")?);
                 let tokens: Vec<_> = tokens.iter().collect();
-                let places = tokens.chunk_by(|(_, one), (_, next)| one.position == next.position);
-                let words = places.map(|place| {
+                let groups =
+                    tokens.chunk_by(|(_, previous), (_, next)| previous.position == next.position);
+                let words = groups.map(|group| {
                     Intervals::Term(Test::AnyOf(
-                        place.iter().map(|(term, _)| (*term).to_owned()).collect(),
+                        group.iter().map(|(term, _)| (*term).to_owned()).collect(),
                     ))
                 });
                 all_of(words.collect(), &options)?

@@ -80,7 +80,7 @@ impl Reader<'_> {
         let objects = reader.scored(&clause)?;
         let parent = |(address, _): &(Address, f32)| self.search().enclosing(*address, self.path);
         let matches = objects
-            .chunk_by(|one, next| parent(one) == parent(next))
+            .chunk_by(|previous, next| parent(previous) == parent(next))
             .map(|siblings| {
                 (
                     parent(&siblings[0]),
@@ -91,11 +91,11 @@ impl Reader<'_> {
 
         let inner = reader.inner_hits.take();
         match options.get("inner_hits") {
-            Some(wanted) => self.inner_hits.borrow_mut().push(InnerHits {
+            Some(inner_hits) => self.inner_hits.borrow_mut().push(InnerHits {
                 path: path.clone(),
                 clause,
                 query: options.value("query").clone(),
-                options: wanted.clone(),
+                options: inner_hits.clone(),
                 inner,
             }),
             None => self.inner_hits.borrow_mut().extend(inner),
@@ -138,7 +138,7 @@ impl Reader<'_> {
                 .collect::<Result<_, Error>>()?,
             0,
         );
-        let wanted = options.get("inner_hits");
+        let inner_hits = options.get("inner_hits");
         let Some(field) = self.definition.field(&name) else {
             return Ok(Clause::NOTHING);
         };
@@ -159,7 +159,7 @@ impl Reader<'_> {
             .iter()
             .map(|(address, score)| (self.search().enclosing(*address, self.path), *score));
         let parents = Clause::scored("knn", lifted.collect(), Query::Nothing)?;
-        if let Some(wanted) = wanted {
+        if let Some(inner_hits) = inner_hits {
             let path = path
                 .ok_or_else(|| {
                     format!("[inner_hits] of [knn] requires that [{name}] is in a nested object")
@@ -170,7 +170,7 @@ impl Reader<'_> {
                 path,
                 clause,
                 query: Value::Null,
-                options: wanted.clone(),
+                options: inner_hits.clone(),
                 inner: Vec::new(),
             });
         }

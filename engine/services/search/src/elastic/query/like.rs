@@ -54,7 +54,7 @@ impl Reader<'_> {
                 ));
             }
         }
-        rated.sort_by(|(one, _), (other, _)| other.total_cmp(one));
+        rated.sort_by(|(left, _), (other, _)| other.total_cmp(left));
         rated.truncate(count("max_query_terms", 25)?);
 
         let lowest = rated.last().map_or(1.0, |(rating, _)| *rating);

@@ -120,7 +120,7 @@ pub(crate) fn apply_alias_filters(
 ) -> Result<Vec<Arc<View>>, Error> {
     views
         .into_iter()
-        .map(|view| view.filtered(|whole, filter| read(whole, filter, now)))
+        .map(|view| view.filtered(|unfiltered, filter| read(unfiltered, filter, now)))
         .collect()
 }
 
@@ -368,8 +368,8 @@ impl Reader<'_> {
 
     fn range(&self, name: &str, options: &Options<'_>) -> Result<Clause, String> {
         let end = |[beyond, from, old, includes]: [&'static str; 4]| {
-            for (one, other) in [(beyond, from), (beyond, old), (from, old)] {
-                options.either(one, other)?;
+            for (first, other) in [(beyond, from), (beyond, old), (from, old)] {
+                options.either(first, other)?;
             }
             let (beyond, includes) = (
                 options.text(beyond)?,

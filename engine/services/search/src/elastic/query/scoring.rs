@@ -123,21 +123,21 @@ impl Reader<'_> {
             let passing = filter
                 .map(|filter| self.addresses(&self.query(filter)?))
                 .transpose()?;
-            let applies = |place: &usize| {
+            let applies = |index: &usize| {
                 passing
                     .as_ref()
-                    .is_none_or(|passing| passing.binary_search(&matches[*place].0).is_ok())
+                    .is_none_or(|passing| passing.binary_search(&matches[*index].0).is_ok())
             };
-            let places: Vec<usize> = (0..matches.len()).filter(applies).collect();
+            let indexes: Vec<usize> = (0..matches.len()).filter(applies).collect();
             let weight = function.number("weight")?.unwrap_or(1.0);
             let values = self.function(
                 function,
-                &Vec::from_iter(places.iter().map(|place| matches[*place])),
+                &Vec::from_iter(indexes.iter().map(|index| matches[*index])),
             )?;
-            for (place, value) in places.into_iter().zip(values) {
-                let known = totals[place]
+            for (index, value) in indexes.into_iter().zip(values) {
+                let known = totals[index]
                     .map(|(total, weights)| (combine(total, value * weight), weights + weight));
-                totals[place] = known.or(Some((value * weight, weight)));
+                totals[index] = known.or(Some((value * weight, weight)));
             }
             if !is_inline {
                 function.finish()?;
@@ -180,11 +180,11 @@ impl Reader<'_> {
 
     /// Returns the value of a function for each match.
     fn function(&self, options: &Options<'_>, matches: &Matches) -> Result<Vec<f64>, Error> {
-        let given: Vec<_> = FUNCTIONS
+        let present: Vec<_> = FUNCTIONS
             .iter()
             .filter_map(|name| Some((*name, options.get(name)?)))
             .collect();
-        let (kind, options) = match given[..] {
+        let (kind, options) = match present[..] {
             [] if options.get("weight").is_some() => return Ok(vec![1.0; matches.len()]),
             [(kind, options)] => (kind, Options::of(kind, options)?),
             _ => {

@@ -21,7 +21,12 @@ pub(in crate::elastic) fn fuzziness(options: &Options<'_>) -> Result<Option<Fuzz
         Some(lengths) => lengths
             .strip_prefix(':')?
             .split_once(',')
-            .and_then(|(one, two)| Some(Fuzziness::ByLength(one.parse().ok()?, two.parse().ok()?))),
+            .and_then(|(one_edit, two)| {
+                Some(Fuzziness::ByLength(
+                    one_edit.parse().ok()?,
+                    two.parse().ok()?,
+                ))
+            }),
         None => text
             .parse()
             .ok()
@@ -119,7 +124,7 @@ impl Minimum {
     /// matches in that case.
     pub fn of(&self, optional: usize) -> usize {
         let optional = optional as i64;
-        let wanted = match self.0.iter().rfind(|(above, ..)| optional > *above) {
+        let required = match self.0.iter().rfind(|(above, ..)| optional > *above) {
             None if self.0.is_empty() => 0,
             None => optional,
             Some(&(_, amount, is_share)) => {
@@ -131,7 +136,7 @@ impl Minimum {
                 if amount < 0 { optional + count } else { count }
             }
         };
-        wanted.max(0) as usize
+        required.max(0) as usize
     }
 
     pub fn apply(&self, mut query: Query) -> Query {
@@ -176,7 +181,7 @@ impl Minimum {
 
 /// The match type of a full-text query.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Way {
+enum MatchType {
     BestFields,
     MostFields,
     CrossFields,
@@ -185,13 +190,13 @@ enum Way {
     BoolPrefix,
 }
 
-const WAYS: [(&str, Way); 6] = [
-    ("best_fields", Way::BestFields),
-    ("most_fields", Way::MostFields),
-    ("cross_fields", Way::CrossFields),
-    ("phrase", Way::Phrase),
-    ("phrase_prefix", Way::PhrasePrefix),
-    ("bool_prefix", Way::BoolPrefix),
+const WAYS: [(&str, MatchType); 6] = [
+    ("best_fields", MatchType::BestFields),
+    ("most_fields", MatchType::MostFields),
+    ("cross_fields", MatchType::CrossFields),
+    ("phrase", MatchType::Phrase),
+    ("phrase_prefix", MatchType::PhrasePrefix),
+    ("bool_prefix", MatchType::BoolPrefix),
 ];
 
 /// Makes the last word of a term or a phrase a prefix.
@@ -213,11 +218,11 @@ fn open_end(query: &mut Query) {
 }
 
 /// Applies `analyze_wildcard`: a prefix in a text field is tokenized like other words.
-fn analyze_prefix(asking: &Asking<'_>, syntax: Syntax, query: &mut Query) -> Result<(), String> {
+fn analyze_prefix(resolver: &Asking<'_>, syntax: Syntax, query: &mut Query) -> Result<(), String> {
     let Query::Field(name, Test::Prefix(prefix)) = query else {
         return Ok(());
     };
-    let Some(field) = asking
+    let Some(field) = resolver
         .definition
         .field(name)
         .filter(|field| field.kind == Kind::Text)
@@ -225,7 +230,7 @@ fn analyze_prefix(asking: &Asking<'_>, syntax: Syntax, query: &mut Query) -> Res
         return Ok(());
     };
 
-    let mut context = asking.context.clone();
+    let mut context = resolver.context.clone();
     if syntax == Syntax::Simple {
         context.operator = Operator::Or;
     }
@@ -308,11 +313,11 @@ fn open_last(words: &mut Query) {
 
 impl Reader<'_> {
     /// Builds the leaf resolver. `operator` is the name of the option that sets the default operator.
-    fn asking(
+    fn resolver(
         &self,
         options: &Options<'_>,
         fields: Vec<String>,
-        way: Way,
+        match_type: MatchType,
         operator: &'static str,
     ) -> Result<Asking<'_>, String> {
         let mut context = read_context(options, self.now)?;
@@ -331,15 +336,14 @@ impl Reader<'_> {
                 .into_iter()
                 .find(|fields| !fields.is_empty())
                 .unwrap_or(vec!["*".to_owned()]),
-            spread: if way == Way::CrossFields {
+            spread: if match_type == MatchType::CrossFields {
                 Spread::ByWord
             } else {
                 Spread::ByField
             },
-            others: options
-                .number("tie_breaker")?
-                .unwrap_or(matches!(way, Way::MostFields | Way::BoolPrefix).into())
-                as f32,
+            others: options.number("tie_breaker")?.unwrap_or(
+                matches!(match_type, MatchType::MostFields | MatchType::BoolPrefix).into(),
+            ) as f32,
             mismatch: if options.flag("lenient")? == Some(true) {
                 Mismatch::Forgiven
             } else {
@@ -355,21 +359,21 @@ impl Reader<'_> {
         field: &str,
         options: &Options<'_>,
     ) -> Result<Query, String> {
-        let (fields, way) = match kind {
+        let (fields, match_type) = match kind {
             "multi_match" => (options.texts("fields")?, options.choice("type", &WAYS)?),
             _ => (
                 vec![field.to_owned()],
                 WAYS.iter()
                     .find(|(name, _)| kind.strip_prefix("match_") == Some(name))
-                    .map(|(_, way)| *way),
+                    .map(|(_, match_type)| *match_type),
             ),
         };
-        let (way, text, slop) = (
-            way.unwrap_or(Way::BestFields),
+        let (match_type, text, slop) = (
+            match_type.unwrap_or(MatchType::BestFields),
             options.required("query")?,
             options.count("slop")?.unwrap_or(0),
         );
-        let is_phrase = matches!(way, Way::Phrase | Way::PhrasePrefix);
+        let is_phrase = matches!(match_type, MatchType::Phrase | MatchType::PhrasePrefix);
         let (minimum, slips) = (
             Minimum::read(options)?,
             Slips::read(
@@ -382,16 +386,16 @@ impl Reader<'_> {
                 ],
             )?,
         );
-        if way == Way::BoolPrefix && slop > 0 {
+        if match_type == MatchType::BoolPrefix && slop > 0 {
             return Err("[slop] not allowed for type [bool_prefix]".to_owned());
         }
         if is_phrase && slips.fuzziness.is_some() {
             return Err("[fuzziness] is not allowed for phrases".to_owned());
         }
         let adjust = |mut query: Query| {
-            match way {
-                Way::BoolPrefix => open_last(&mut query),
-                Way::PhrasePrefix => query.change(&mut open_end),
+            match match_type {
+                MatchType::BoolPrefix => open_last(&mut query),
+                MatchType::PhrasePrefix => query.change(&mut open_end),
                 _ => {}
             }
             query.change(&mut |query| {
@@ -417,7 +421,7 @@ impl Reader<'_> {
             &[("none", &Query::Nothing), ("all", &Query::All)],
         )?;
         Ok(self
-            .asking(options, fields, way, "operator")?
+            .resolver(options, fields, match_type, "operator")?
             .leaf(&leaf, &adjust)?
             .or(without_terms.cloned())
             .unwrap_or(Query::Nothing))
@@ -425,18 +429,18 @@ impl Reader<'_> {
 
     /// Reads `query_string` and `simple_query_string`.
     pub(super) fn query_string(&self, kind: &str, options: &Options<'_>) -> Result<Query, Error> {
-        let (syntax, way) = match kind {
+        let (syntax, match_type) = match kind {
             "query_string" => (
                 Syntax::Classic,
                 options
                     .choice("type", &WAYS[..3])?
-                    .unwrap_or(Way::BestFields),
+                    .unwrap_or(MatchType::BestFields),
             ),
-            _ => (Syntax::Simple, Way::MostFields),
+            _ => (Syntax::Simple, MatchType::MostFields),
         };
         let fields = [options.texts("fields")?, options.texts("default_field")?].concat();
-        let (asking, text) = (
-            self.asking(options, fields, way, "default_operator")?,
+        let (resolver, text) = (
+            self.resolver(options, fields, match_type, "default_operator")?,
             options.required("query")?,
         );
         let slips = Slips::read(
@@ -464,17 +468,17 @@ impl Reader<'_> {
         if text.trim().is_empty() {
             return Ok(Query::Nothing);
         }
-        let refused = |error| {
+        let to_error = |error| {
             ErrorKind::Syntax.because(format!(
                 "Failed to parse query [{}] {error}",
                 excerpt(&text)
             ))
         };
-        let mut query = asking.parse(syntax, &text).map_err(refused)?.query;
+        let mut query = resolver.parse(syntax, &text).map_err(to_error)?.query;
         let mut analyzed = Ok(());
         query.change(&mut |query| match query {
             Query::Field(_, Test::Prefix(_)) if analyzes_wildcards && analyzed.is_ok() => {
-                analyzed = analyze_prefix(&asking, syntax, query)
+                analyzed = analyze_prefix(&resolver, syntax, query)
             }
             Query::Field(_, Test::Phrase(phrase)) if phrase.slop == 0 => phrase.slop = slop,
             Query::Field(_, Test::Fuzzy(fuzzy)) => {

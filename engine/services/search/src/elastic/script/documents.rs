@@ -311,7 +311,7 @@ fn rewritten(json: &str, old: &Json, new: &Json) -> String {
     match (old, new, source::members(json)) {
         _ if old == new => json.to_owned(),
         (Json::Object(before), Json::Object(after), Ok(members)) => {
-            let kept = members.iter().filter_map(|(name, json)| {
+            let retained = members.iter().filter_map(|(name, json)| {
                 Some((
                     &**name,
                     rewritten(json, before.get(&**name)?, after.get(&**name)?),
@@ -321,7 +321,7 @@ fn rewritten(json: &str, old: &Json, new: &Json) -> String {
                 .iter()
                 .filter(|(name, _)| !before.contains_key(*name))
                 .map(|(name, value)| (name.as_str(), value.to_string()));
-            source::object(kept.chain(added))
+            source::object(retained.chain(added))
         }
         _ => new.to_string(),
     }

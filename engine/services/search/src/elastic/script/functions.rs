@@ -181,14 +181,14 @@ fn list_method(heap: &mut Heap, list: usize, name: &str, arguments: &[Value]) ->
         }
         ("removeAll" | "retainAll", [collection]) => {
             let others = heap.items(collection)?;
-            let mut kept = Vec::new();
+            let mut retained = Vec::new();
             for item in heap.items(&Value::List(list))? {
                 if heap.find(&others, &item)?.is_some() == (name == "retainAll") {
-                    kept.push(item);
+                    retained.push(item);
                 }
             }
-            let is_changed = kept.len() != length;
-            heap.change_list(list, |items| *items = kept)?;
+            let is_changed = retained.len() != length;
+            heap.change_list(list, |items| *items = retained)?;
             Value::Boolean(is_changed)
         }
         ("clear", []) => heap.change_list(list, Vec::clear).map(|()| Value::Null)?,

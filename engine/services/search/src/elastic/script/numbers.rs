@@ -220,34 +220,34 @@ fn arithmetic(operator: &str, left: &Value, right: &Value) -> Outcome<Value> {
     let Some((left, right)) = promote(left, right) else {
         return inapplicable(operator, left, right);
     };
-    if let Some((one, other)) = left.integer().zip(right.integer()) {
+    if let Some((first, other)) = left.integer().zip(right.integer()) {
         let result = match operator {
-            "+" => one.checked_add(other),
-            "-" => one.checked_sub(other),
-            "*" => one.checked_mul(other),
-            "/" => one.checked_div(other),
-            _ => one.checked_rem(other),
+            "+" => first.checked_add(other),
+            "-" => first.checked_sub(other),
+            "*" => first.checked_mul(other),
+            "/" => first.checked_div(other),
+            _ => first.checked_rem(other),
         };
         return match (result, left) {
             (None, _) => fail(format!(
-                "[{one} {operator} {other}] overflows or divides by zero"
+                "[{first} {operator} {other}] overflows or divides by zero"
             )),
             (Some(result), Value::Long(_)) => Ok(Value::Long(result)),
             (Some(result), _) => i32::try_from(result).map(Value::Int).or_else(|_| {
                 fail(format!(
-                    "[{one} {operator} {other}] overflows an [int]; cast an operand to [long]"
+                    "[{first} {operator} {other}] overflows an [int]; cast an operand to [long]"
                 ))
             }),
         };
     }
 
-    let [one, other] = [&left, &right].map(|value| value.number().unwrap_or(f64::NAN));
+    let [first, other] = [&left, &right].map(|value| value.number().unwrap_or(f64::NAN));
     let result = match operator {
-        "+" => one + other,
-        "-" => one - other,
-        "*" => one * other,
-        "/" => one / other,
-        _ => one % other,
+        "+" => first + other,
+        "-" => first - other,
+        "*" => first * other,
+        "/" => first / other,
+        _ => first % other,
     };
     // For these operators, rounding a `double` gives the same result as calculating with `float`.
     Ok(match left {
@@ -257,27 +257,27 @@ fn arithmetic(operator: &str, left: &Value, right: &Value) -> Outcome<Value> {
 }
 
 /// Implements `compareTo`, which requires two values of one type.
-pub(super) fn compare(heap: &Heap, one: &Value, other: &Value) -> Outcome<i32> {
-    Ok(match (one, other) {
-        (Value::Text(one), Value::Text(other)) => {
-            heap.spend(one.len() + other.len())?;
-            let mut units = one.encode_utf16().zip(other.encode_utf16());
-            match units.find(|(one, other)| one != other) {
-                Some((one, other)) => i32::from(one) - i32::from(other),
-                None => one.encode_utf16().count() as i32 - other.encode_utf16().count() as i32,
+pub(super) fn compare(heap: &Heap, left: &Value, other: &Value) -> Outcome<i32> {
+    Ok(match (left, other) {
+        (Value::Text(left), Value::Text(other)) => {
+            heap.spend(left.len() + other.len())?;
+            let mut units = left.encode_utf16().zip(other.encode_utf16());
+            match units.find(|(left, other)| left != other) {
+                Some((left, other)) => i32::from(left) - i32::from(other),
+                None => left.encode_utf16().count() as i32 - other.encode_utf16().count() as i32,
             }
         }
-        (Value::Int(one), Value::Int(other)) => one.cmp(other) as i32,
-        (Value::Long(one), Value::Long(other)) | (Value::Date(one), Value::Date(other)) => {
-            one.cmp(other) as i32
+        (Value::Int(left), Value::Int(other)) => left.cmp(other) as i32,
+        (Value::Long(left), Value::Long(other)) | (Value::Date(left), Value::Date(other)) => {
+            left.cmp(other) as i32
         }
-        (Value::Float(one), Value::Float(other)) => one.total_cmp(other) as i32,
-        (Value::Double(one), Value::Double(other)) => one.total_cmp(other) as i32,
-        (Value::Boolean(one), Value::Boolean(other)) => one.cmp(other) as i32,
+        (Value::Float(left), Value::Float(other)) => left.total_cmp(other) as i32,
+        (Value::Double(left), Value::Double(other)) => left.total_cmp(other) as i32,
+        (Value::Boolean(left), Value::Boolean(other)) => left.cmp(other) as i32,
         _ => {
             return fail(format!(
                 "cannot compare [{}] with [{}]",
-                one.type_name(),
+                left.type_name(),
                 other.type_name()
             ));
         }

@@ -681,15 +681,15 @@ impl Parser<'_> {
 /// Builds `condition ? then : otherwise`. Branches with static numeric types are converted to the wider one.
 fn conditional(condition: Expression, then: Expression, otherwise: Expression) -> Expression {
     let common = wider(&then, &otherwise);
-    let whole = Expression::Conditional(Box::new([condition, then, otherwise]));
+    let conditional = Expression::Conditional(Box::new([condition, then, otherwise]));
     match common {
-        Some(kind) => Expression::Cast(kind, Box::new(whole)),
-        None => whole,
+        Some(kind) => Expression::Cast(kind, Box::new(conditional)),
+        None => conditional,
     }
 }
 
-fn wider(one: &Expression, other: &Expression) -> Option<Type> {
-    Some(one.numeric_type()?.max(other.numeric_type()?))
+fn wider(left: &Expression, other: &Expression) -> Option<Type> {
+    Some(left.numeric_type()?.max(other.numeric_type()?))
 }
 
 impl Expression {

@@ -332,8 +332,8 @@ impl Run<'_> {
     fn call(&mut self, name: &str, arguments: &[Expression]) -> Outcome<Value> {
         let arguments = self.all(arguments)?;
         match (name, &arguments[..]) {
-            ("Collections.sort", [Value::List(list)]) => self.sort(*list, |run, one, other| {
-                numbers::compare(run.heap, one, other)
+            ("Collections.sort", [Value::List(list)]) => self.sort(*list, |run, left, other| {
+                numbers::compare(run.heap, left, other)
             }),
             (
                 "dotProduct" | "cosineSimilarity" | "l1norm" | "l2norm",
@@ -386,11 +386,11 @@ impl Run<'_> {
     ) -> Outcome<Value> {
         let changes = self.heap.changes(target);
         match (target, name, parameters.len()) {
-            (Value::List(list), "sort", 2) => self.sort(*list, |run, one, other| {
+            (Value::List(list), "sort", 2) => self.sort(*list, |run, left, other| {
                 let order = Type::Int.assign(run.invoke(
                     parameters,
                     body,
-                    &[one.clone(), other.clone()],
+                    &[left.clone(), other.clone()],
                 )?)?;
                 Ok(order.integer().unwrap_or(0) as i32)
             }),

@@ -387,27 +387,27 @@ impl Heap {
     }
 
     /// Implements `equals`, for which numbers of different types differ.
-    pub fn equals(&self, one: &Value, other: &Value) -> Outcome<bool> {
-        self.equals_at(one, other, 0)
+    pub fn equals(&self, left: &Value, other: &Value) -> Outcome<bool> {
+        self.equals_at(left, other, 0)
     }
 
-    fn equals_at(&self, one: &Value, other: &Value, depth: usize) -> Outcome<bool> {
-        let inner = self.visit(one, depth)?;
-        let (items, others) = match (one, other) {
-            _ if one == other => return Ok(true),
+    fn equals_at(&self, left: &Value, other: &Value, depth: usize) -> Outcome<bool> {
+        let inner = self.visit(left, depth)?;
+        let (items, others) = match (left, other) {
+            _ if left == other => return Ok(true),
             (Value::Entry(map, key), Value::Entry(other_map, other_key)) if key == other_key => (
                 vec![self.member(*map, key)],
                 vec![self.member(*other_map, key)],
             ),
-            (Value::Map(one), Value::Map(other)) => (
-                self.items(&Value::View(*one, View::Entries))?,
+            (Value::Map(left), Value::Map(other)) => (
+                self.items(&Value::View(*left, View::Entries))?,
                 self.items(&Value::View(*other, View::Entries))?,
             ),
             (Value::List(_), Value::List(_))
             | (
                 Value::View(_, View::Keys | View::Entries),
                 Value::View(_, View::Keys | View::Entries),
-            ) => (self.items(one)?, self.items(other)?),
+            ) => (self.items(left)?, self.items(other)?),
             _ => return Ok(false),
         };
         for (item, other) in items.iter().zip(&others) {

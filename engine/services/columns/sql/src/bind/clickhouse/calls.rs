@@ -354,7 +354,7 @@ impl<'a> Planner<'a> {
                 .fold(result, |result, argument| null_with(argument, result))
         };
         Ok(Some(match (name, arguments) {
-            ("hasall" | "hasany", [one, other]) if is_array(one) && is_array(other) => {
+            ("hasall" | "hasany", [this, other]) if is_array(this) && is_array(other) => {
                 let function = if name == "hasall" {
                     ":has_all"
                 } else {

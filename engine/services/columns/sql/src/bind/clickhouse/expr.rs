@@ -273,7 +273,7 @@ impl<'a> Planner<'a> {
     ) -> Result<Expr> {
         let values = self.exprs(operands.iter().copied())?;
         let has_bool = values.iter().any(|value| value.ty == Type::Bool);
-        let conditions = values.into_iter().map(|value| self.truth(value));
+        let conditions = values.into_iter().map(|value| self.coerce_to_bool(value));
         let result = combine(conditions.collect::<Result<_>>()?);
         Ok(if has_bool { result } else { flag(result) })
     }
@@ -518,7 +518,7 @@ impl<'a> Planner<'a> {
                 self.arithmetic(op, left, seconds)
             }
             // As a decimal, the number of seconds would truncate quotients.
-            (one, other) if one.is_timestamp() && other.is_timestamp() => {
+            (this, other) if this.is_timestamp() && other.is_timestamp() => {
                 Ok(self.arithmetic(op, left, right)?.cast(Type::Float64))
             }
             _ => self.arithmetic(op, left, right),
@@ -535,8 +535,10 @@ impl<'a> Planner<'a> {
         match op {
             Arithmetic::Divide if has_decimal && !has_float => {
                 let scale = if is_decimal(&left) { left.ty } else { right.ty }.scale();
-                let whole = narrowest(&left).digits().map_or(0, |(whole, _)| whole);
-                let ty = Type::decimal(whole + right.ty.scale(), scale);
+                let integer_digits = narrowest(&left)
+                    .digits()
+                    .map_or(0, |(integer_digits, _)| integer_digits);
+                let ty = Type::decimal(integer_digits + right.ty.scale(), scale);
                 Ok(planned(":truncated_quotient", ty, vec![left, right]))
             }
             Arithmetic::Divide => {

@@ -199,7 +199,7 @@ impl Parser<'_> {
                         && last
                             .preference
                             .zip(part.preference)
-                            .is_none_or(|(one, other)| one == other) =>
+                            .is_none_or(|(this, other)| this == other) =>
                 {
                     last.source += &part.source;
                     last.preference = last.preference.or(part.preference);
@@ -298,7 +298,7 @@ impl Parser<'_> {
             let max = max.map_or(String::new(), |max| max.to_string());
             Node::plain(format!("(?:{}){{{min},{max}}}", atom.source), preference)
         };
-        let whole = repeated(min, max);
+        let repetition = repeated(min, max);
         let shape = match (min, max) {
             _ if !atom.has_groups() => Shape::Plain,
             (_, Some(0)) => Shape::Plain,
@@ -311,7 +311,10 @@ impl Parser<'_> {
                 Shape::Repetition(Box::new([atom, rest]))
             }
         };
-        Ok(Node { shape, ..whole })
+        Ok(Node {
+            shape,
+            ..repetition
+        })
     }
 
     /// Translates what follows a backslash.

@@ -54,14 +54,14 @@ fn replace_all(regex: &Regex, arguments: &[Value]) -> Result<Value> {
     let mut result = Vec::new();
     let mut copied = 0;
     for groups in regex.captures_iter(text) {
-        let whole = groups.get_match();
-        if whole.is_empty() || regex.is_match(b"") {
+        let full_match = groups.get_match();
+        if full_match.is_empty() || regex.is_match(b"") {
             return Err(Error::unsupported(
                 "replacing a pattern that matches an empty string",
             ));
         }
-        result.extend(&text[copied..whole.start()]);
-        copied = whole.end();
+        result.extend(&text[copied..full_match.start()]);
+        copied = full_match.end();
 
         let mut replacement = arguments[2].bytes().iter();
         while let Some(byte) = replacement.next() {

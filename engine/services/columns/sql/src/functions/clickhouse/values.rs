@@ -74,7 +74,7 @@ pub(super) fn within_64_bits(call: &mut Call) -> Result<Value> {
 pub(super) fn wrapped_integer(call: &mut Call) -> Result<Value> {
     let min = call.values[1].int();
     let max = call.values[2].int();
-    let whole = match call.values[0] {
+    let integer = match call.values[0] {
         Value::Int(unscaled) if call.types[0].scale() == 0 => {
             return Ok(Value::Int((unscaled - min).rem_euclid(max - min + 1) + min));
         }
@@ -82,8 +82,8 @@ pub(super) fn wrapped_integer(call: &mut Call) -> Result<Value> {
         _ => call.float(0).is_finite().then(|| call.float(0) as i128),
     };
     // The result for a fraction out of range depends on ClickHouse's processor.
-    let whole = whole.filter(|whole| (min..=max).contains(whole));
-    whole.map(Value::Int).ok_or_else(|| out_of_range(call))
+    let integer = integer.filter(|integer| (min..=max).contains(integer));
+    integer.map(Value::Int).ok_or_else(|| out_of_range(call))
 }
 
 pub(super) fn read_integer(call: &mut Call) -> Result<Value> {
@@ -202,13 +202,13 @@ pub(super) fn json_number(call: &Call) -> Value {
         return float.into();
     }
 
-    let whole = text.parse::<i128>().ok();
-    let whole = whole.or(float
+    let integer = text.parse::<i128>().ok();
+    let integer = integer.or(float
         .filter(|float| float.is_finite())
         .map(|float| float as i128));
-    let whole = whole.filter(|whole| match call.result {
-        Type::Int64 => i64::try_from(*whole).is_ok(),
-        _ => u64::try_from(*whole).is_ok(),
+    let integer = integer.filter(|integer| match call.result {
+        Type::Int64 => i64::try_from(*integer).is_ok(),
+        _ => u64::try_from(*integer).is_ok(),
     });
-    whole.map_or(Value::Null, Value::Int)
+    integer.map_or(Value::Null, Value::Int)
 }

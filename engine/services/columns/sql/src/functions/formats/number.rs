@@ -139,7 +139,7 @@ impl Layout {
 }
 
 /// Returns the first argument with a number of decimal places. A float has no more than its precision allows.
-fn rounded(call: &Call, places: usize) -> Result<String> {
+fn rounded(call: &Call, decimals: usize) -> Result<String> {
     let ty = call.types[0];
     match call.values[0] {
         Value::Float(number) if number.is_finite() => {
@@ -148,19 +148,19 @@ fn rounded(call: &Call, places: usize) -> Result<String> {
             } else {
                 f64::DIGITS
             };
-            let places = places
+            let decimals = decimals
                 .min((precision as usize).saturating_sub(format!("{:.0}", number.abs()).len()));
-            Ok(format!("{number:.places$}"))
+            Ok(format!("{number:.decimals$}"))
         }
         Value::Float(_) => Err(Error::unsupported("to_char of a number that is not finite")),
         _ => {
-            let scale = places.min(ty.scale().into());
+            let scale = decimals.min(ty.scale().into());
             let exact = Type::Decimal(Type::MAX_DIGITS, scale as u8);
-            let point = if scale == 0 && places > 0 { "." } else { "" };
+            let point = if scale == 0 && decimals > 0 { "." } else { "" };
             Ok(format!(
                 "{}{point}{}",
                 exact.show(&cast_value(call.values[0].clone(), ty, exact)?),
-                "0".repeat(places - scale)
+                "0".repeat(decimals - scale)
             ))
         }
     }

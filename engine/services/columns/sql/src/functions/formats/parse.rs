@@ -170,10 +170,10 @@ impl Reader<'_> {
             ),
             "HH" | "HH12" => self.set("HH12", number),
             "SSSSS" => self.set("SSSS", number),
-            name if let Some(places) = fraction_digits(name) => {
+            name if let Some(decimals) = fraction_digits(name) => {
                 let micros = number * 10i64.pow(6u32.checked_sub(length as u32)?);
-                let unit = 10i128.pow(6 - places as u32);
-                (name != "MS" || length <= places).then_some(())?;
+                let unit = 10i128.pow(6 - decimals as u32);
+                (name != "MS" || length <= decimals).then_some(())?;
                 self.set(
                     "US",
                     (crate::eval::round_division(micros.into(), unit) * unit) as i64,

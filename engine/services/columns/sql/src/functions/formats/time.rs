@@ -130,8 +130,11 @@ impl Fields<'_> {
             "SSSS" | "SSSSS" => (time / SECOND, 1),
             "TZM" => date.map(|_| (self.offset().abs() % HOUR / MINUTE, 2))?,
             name => {
-                let places = super::parse::fraction_digits(name)?;
-                let digits = format!("{:0places$}", time % SECOND / 10i64.pow(6 - places as u32));
+                let decimals = super::parse::fraction_digits(name)?;
+                let digits = format!(
+                    "{:0decimals$}",
+                    time % SECOND / 10i64.pow(6 - decimals as u32)
+                );
                 return Some(format!(
                     "{digits}{}",
                     ordinal_suffix(&digits, field.ordinal)

@@ -35,7 +35,7 @@ const LEASES: [i64; 6] = [1, 2, 3, 0x1234_5678_9abc, i64::MAX, -7];
 /// The end of a range that has none.
 pub const OPEN: &[u8] = b"\0";
 /// etcd's limit on the steps of a transaction.
-const MOST_STEPS: usize = 128;
+const MAX_STEPS: usize = 128;
 
 pub struct Generator {
     rng: ChaCha8Rng,
@@ -78,8 +78,8 @@ impl Generator {
         }
     }
 
-    pub fn several<T>(&mut self, most: i64, mut make: impl FnMut(&mut Generator) -> T) -> Vec<T> {
-        (0..self.below(most + 1)).map(|_| make(self)).collect()
+    pub fn several<T>(&mut self, max: i64, mut make: impl FnMut(&mut Generator) -> T) -> Vec<T> {
+        (0..self.below(max + 1)).map(|_| make(self)).collect()
     }
 
     fn key(&mut self) -> Bytes {
@@ -233,7 +233,7 @@ impl Generator {
         loop {
             let mut request = self.nested(0);
             if self.one_in(100) {
-                let count = MOST_STEPS + 2 - self.below(8) as usize;
+                let count = MAX_STEPS + 2 - self.below(8) as usize;
                 match self.one_in(2) {
                     true => request.compare.resize(count, self.compare()),
                     false => request
@@ -276,8 +276,9 @@ fn hides_duplicate(request: &TxnRequest) -> bool {
     };
     [&request.success, &request.failure].iter().any(|steps| {
         let mut nested = steps.iter().filter_map(|step| step.request_txn.as_deref());
-        let places = || 0..steps.len();
+        let indexes = || 0..steps.len();
         nested.any(hides_duplicate)
-            || places().any(|one| places().any(|other| one != other && hides(steps, one, other)))
+            || indexes()
+                .any(|left| indexes().any(|other| left != other && hides(steps, left, other)))
     })
 }

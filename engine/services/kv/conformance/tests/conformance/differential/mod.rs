@@ -6,7 +6,7 @@ mod leases;
 mod normal;
 mod watches;
 
-use crate::server::{Program, ask, get};
+use crate::server::{Program, get, unary};
 use generator::Generator;
 use holdfast_etcd::{Call, Code, Error, Message, messages::*};
 use holdfast_http::grpc::{Channel, Status};
@@ -52,7 +52,7 @@ impl Pair {
     ) -> Result<A, Status> {
         let [etcd, ours] = &self.channels;
         let (mut etcd, mut ours) =
-            tokio::join!(biased; ask(etcd, call, request), ask(ours, call, request));
+            tokio::join!(biased; unary(etcd, call, request), unary(ours, call, request));
         for reply in [&mut etcd, &mut ours].into_iter().flatten() {
             normal::header(reply.header());
             settle(request, reply);

@@ -54,7 +54,7 @@ pub fn range(request: &RangeRequest, reply: &mut RangeResponse) {
     };
     let mut ties = reply
         .kvs
-        .chunk_by_mut(|one, other| rank(one) == rank(other));
+        .chunk_by_mut(|left, other| rank(left) == rank(other));
     if reply.more {
         for pair in ties.next_back().into_iter().flatten() {
             *pair = KeyValue {
@@ -64,7 +64,7 @@ pub fn range(request: &RangeRequest, reply: &mut RangeResponse) {
         }
     }
     for tie in ties {
-        tie.sort_by(|one, other| one.key.cmp(&other.key));
+        tie.sort_by(|left, other| left.key.cmp(&other.key));
     }
 }
 
@@ -73,11 +73,11 @@ pub fn transaction(request: &TxnRequest, reply: &mut TxnResponse) {
         true => &request.success,
         false => &request.failure,
     };
-    for (step, answer) in steps.iter().zip(&mut reply.responses) {
-        if let (Some(request), Some(reply)) = (&step.request_range, &mut answer.response_range) {
+    for (step, response) in steps.iter().zip(&mut reply.responses) {
+        if let (Some(request), Some(reply)) = (&step.request_range, &mut response.response_range) {
             range(request, reply);
         }
-        if let (Some(request), Some(reply)) = (&step.request_txn, &mut answer.response_txn) {
+        if let (Some(request), Some(reply)) = (&step.request_txn, &mut response.response_txn) {
             transaction(request, reply);
         }
     }

@@ -16,7 +16,7 @@ const WATCHERS: usize = 12;
 const LIVE_OPERATIONS: usize = 30;
 
 /// Everything that one stream has told.
-struct Told {
+struct Transcript {
     watch: Watch,
     /// The answers to the requests that create watchers, in order.
     created: Vec<WatchResponse>,
@@ -24,7 +24,7 @@ struct Told {
     ends: BTreeMap<i64, WatchResponse>,
 }
 
-impl Told {
+impl Transcript {
     async fn read(&mut self) {
         let mut response = self.watch.next().await;
         normal::header(&mut response.header);
@@ -148,27 +148,27 @@ impl Pair {
             let same = etcd
                 .iter()
                 .zip(&ours)
-                .take_while(|(one, other)| one == other)
+                .take_while(|(left, other)| left == other)
                 .count();
             self.compare(&(request, same), &etcd.get(same), &ours.get(same));
             self.events += same;
         }
     }
 
-    async fn create(&self, side: usize, requests: &[WatchCreateRequest]) -> Told {
-        let mut told = Told {
+    async fn create(&self, side: usize, requests: &[WatchCreateRequest]) -> Transcript {
+        let mut transcript = Transcript {
             watch: Watch::open(&self.channels[side]).await,
             created: Vec::new(),
             events: BTreeMap::new(),
             ends: BTreeMap::new(),
         };
         for request in requests {
-            told.watch.create(request.clone());
+            transcript.watch.create(request.clone());
         }
-        while told.created.len() < requests.len() {
-            told.read().await;
+        while transcript.created.len() < requests.len() {
+            transcript.read().await;
         }
-        told
+        transcript
     }
 
     /// Puts the first key of each watcher twice, and deletes it. A watcher without a key begins at the lowest.

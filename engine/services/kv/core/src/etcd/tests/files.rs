@@ -40,7 +40,7 @@ impl SnapshotSource for Source<'_> {
 /// A store with files, and what its replica would hold beside it.
 struct Large {
     live: Kv,
-    folder: PathBuf,
+    directory: PathBuf,
     memory_bytes: u64,
     index: u64,
     /// The last snapshot: its entry, its state and its bytes.
@@ -48,13 +48,13 @@ struct Large {
 }
 
 impl Large {
-    fn new(disk: &mut dyn Disk, folder: &str, memory_bytes: u64) -> Large {
-        disk.create_dir(Path::new(folder)).expect("a folder");
+    fn new(disk: &mut dyn Disk, directory: &str, memory_bytes: u64) -> Large {
+        disk.create_dir(Path::new(directory)).expect("a folder");
         let live = Kv::new().with_memory(memory_bytes);
         Large {
             durable: (0, live.clone(), snapshot(&live)),
             live,
-            folder: folder.into(),
+            directory: directory.into(),
             memory_bytes,
             index: 0,
         }
@@ -64,28 +64,31 @@ impl Large {
         self.index += 1;
         self.live.seal(self.index);
         let bytes = match self.live.has_files() {
-            true => self.live.write_files(disk, &self.folder).expect("written"),
+            true => self
+                .live
+                .write_files(disk, &self.directory)
+                .expect("written"),
             false => snapshot(&self.live),
         };
         self.durable = (self.index, self.live.clone(), bytes);
     }
 
-    fn tidy(&mut self, disk: &mut dyn Disk) -> bool {
+    fn merge_step(&mut self, disk: &mut dyn Disk) -> bool {
         let (index, store, _) = &mut self.durable;
-        let step = store.tidy(disk, &self.folder, *index, &AtomicBool::new(false));
+        let step = store.tidy(disk, &self.directory, *index, &AtomicBool::new(false));
         step.expect("a step")
     }
 
     fn open(&self, disk: &mut dyn Disk) -> Result<Kv, ReadError> {
         let (template, (index, _, bytes)) =
             (Kv::new().with_memory(self.memory_bytes), &self.durable);
-        template.read_with_files(&mut Source(bytes, disk), &self.folder, *index)
+        template.read_with_files(&mut Source(bytes, disk), &self.directory, *index)
     }
 
     /// Goes on from its last snapshot.
     fn restart(&mut self, disk: &mut dyn Disk) {
         self.live = self.open(disk).expect("it opens");
-        self.live.clear_up(disk, &self.folder).expect("cleared");
+        self.live.clear_up(disk, &self.directory).expect("cleared");
         self.durable.1 = self.live.clone();
     }
 
@@ -93,14 +96,15 @@ impl Large {
     fn receive(&mut self, disk: &mut dyn Disk) {
         self.index += 1;
         let sent = snapshot(&self.live);
-        let read = (self.live).read_with_files(&mut Source(&sent, disk), &self.folder, self.index);
+        let read =
+            (self.live).read_with_files(&mut Source(&sent, disk), &self.directory, self.index);
         self.live = read.expect("it is read");
         self.take_snapshot(disk);
     }
 
     fn settle(&mut self, disk: &mut dyn Disk) {
         self.take_snapshot(disk);
-        while self.tidy(disk) {}
+        while self.merge_step(disk) {}
         self.live.refresh();
     }
 }
@@ -114,7 +118,7 @@ fn cost(store: &Kv) -> Option<u64> {
     };
     (0..).find(|keys| {
         store
-            .answer_range(&all, &mut Budget::within(*keys, u64::MAX))
+            .execute_range(&all, &mut Budget::within(*keys, u64::MAX))
             .is_ok()
     })
 }
@@ -145,7 +149,7 @@ fn assert_alike(plain: &Kv, large: &Kv, rng: &mut ChaCha8Rng) {
 }
 
 #[test]
-fn a_store_with_files_answers_as_one_in_memory() {
+fn a_store_with_files_responds_like_one_in_memory() {
     on_a_disk(|disk| {
         let mut merges = 0;
         for seed in 0..24 {
@@ -162,7 +166,7 @@ fn a_store_with_files_answers_as_one_in_memory() {
                 let index = large.index;
                 match below(24) {
                     0..4 => large.take_snapshot(disk),
-                    4..9 => merges += u64::from(large.tidy(disk)),
+                    4..9 => merges += u64::from(large.merge_step(disk)),
                     9..12 => large.live.refresh(),
                     12..16 => {
                         plain.sweep(9);
@@ -226,7 +230,7 @@ fn files_stay_few_and_a_compaction_gives_their_room_back() {
         let (files, bytes) = large.live.file_sizes();
         assert!(files < 45 && bytes < 3_500_000, "{files} {bytes}");
         assert_eq!(
-            disk.list(&large.folder).expect("listed").len() as u64,
+            disk.list(&large.directory).expect("listed").len() as u64,
             files
         );
         let opened = large.open(disk).expect("it opens");
@@ -236,30 +240,30 @@ fn files_stay_few_and_a_compaction_gives_their_room_back() {
 }
 
 #[test]
-fn a_missing_or_damaged_file_is_named_and_never_read_past() {
+fn a_missing_or_corrupt_file_is_named_and_never_read_past() {
     on_a_disk(|disk| {
         let mut large = Large::new(disk, "store", 100_000);
         fill(&mut large, disk, 0..200);
-        let names = disk.list(&large.folder).expect("listed");
+        let names = disk.list(&large.directory).expect("listed");
         let first =
             |name: &&String| name.ends_with(".history") && name.split('-').nth(2) == Some("0");
         let path = large
-            .folder
+            .directory
             .join(names.iter().find(first).expect("the oldest history"));
         let file = disk.open(&path, OpenMode::Write).expect("it is there");
         write_all_at(disk, file, 2_000, b"rot").expect("written");
         let store = large.open(disk).expect("its root is whole");
-        let told = holdfast_host::contained(|| store.get(b"000000")).expect_err("it stops");
+        let message = holdfast_host::contained(|| store.get(b"000000")).expect_err("it stops");
         assert!(
-            told.contains(&format!("{} is corrupt", path.display())),
-            "{told}"
+            message.contains(&format!("{} is corrupt", path.display())),
+            "{message}"
         );
         assert!(store.verify().is_err() && large.live.verify().is_err());
         disk.remove(&path).expect("removed");
-        let told = large.open(disk).expect_err("it is refused").to_string();
+        let message = large.open(disk).expect_err("it is refused").to_string();
         assert!(
-            told.contains("is missing the .history file after revision 0"),
-            "{told}"
+            message.contains("is missing the .history file after revision 0"),
+            "{message}"
         );
     });
 }
@@ -285,8 +289,8 @@ fn a_sorted_range_with_a_limit_is_the_beginning_of_that_without() {
                         sort_order,
                         ..RangeRequest::default()
                     };
-                    let answer = large.live.answer_range(&request, &mut Budget::unlimited());
-                    answer.expect("an answer")
+                    let response = large.live.execute_range(&request, &mut Budget::unlimited());
+                    response.expect("an answer")
                 });
                 assert_eq!(
                     (&some.kvs[..], some.count, some.more),

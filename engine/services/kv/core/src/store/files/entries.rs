@@ -32,11 +32,11 @@ fn decode<'a, T: DeserializeOwned>(
     file: &SortedFile,
     value: &'a [u8],
 ) -> io::Result<(T, &'a [u8])> {
-    postcard::take_from_bytes(value).map_err(|error| file.damaged(error))
+    postcard::take_from_bytes(value).map_err(|error| file.corruption_error(error))
 }
 
-fn encode(facts: Option<Facts>, room: &mut [u8; FACTS_BYTES]) -> &[u8] {
-    postcard::to_slice(&facts, room).expect("there is room for any facts")
+fn encode(facts: Option<Facts>, buffer: &mut [u8; FACTS_BYTES]) -> &[u8] {
+    postcard::to_slice(&facts, buffer).expect("there is room for any facts")
 }
 
 /// Returns the revision of a key file entry, and whether it is a tombstone.
@@ -46,8 +46,8 @@ pub(super) fn describe(entry: &Entry<'_>) -> (u64, bool) {
 
 impl Draft<'_> {
     pub fn add_version(&mut self, revision: u64, change: &Change) -> io::Result<()> {
-        let (facts, mut room) = (change.stored.as_ref().map(Stored::facts), [0; FACTS_BYTES]);
-        self.add(&change.key, !revision, &[encode(facts, &mut room)])
+        let (facts, mut buffer) = (change.stored.as_ref().map(Stored::facts), [0; FACTS_BYTES]);
+        self.add(&change.key, !revision, &[encode(facts, &mut buffer)])
     }
 
     pub fn add_marks(&mut self, revision: u64, marks: &[Mark]) -> io::Result<()> {
@@ -58,17 +58,17 @@ impl Draft<'_> {
     pub fn add_changes(&mut self, revision: u64, changes: &[Change]) -> io::Result<()> {
         let mut sorted: Vec<(u64, &Change)> = (0..).zip(changes).collect();
         sorted.sort_by_key(|(_, change)| &change.key);
-        let mut room = [0; FACTS_BYTES];
+        let mut buffer = [0; FACTS_BYTES];
         for (order, Change { key, stored, .. }) in sorted {
-            let facts = encode(stored.as_ref().map(Stored::facts), &mut room);
+            let facts = encode(stored.as_ref().map(Stored::facts), &mut buffer);
             let value = stored.as_ref().map_or(&[][..], |stored| &stored.value);
-            self.add(&place(revision, key), order, &[facts, value])?;
+            self.add(&history_key(revision, key), order, &[facts, value])?;
         }
         Ok(())
     }
 }
 
-fn place(revision: u64, key: &[u8]) -> Vec<u8> {
+fn history_key(revision: u64, key: &[u8]) -> Vec<u8> {
     [&revision.to_be_bytes(), key].concat()
 }
 
@@ -144,10 +144,10 @@ impl<'a> KeyCursor<'a> {
 
 /// Reads the value written to a key at a revision.
 pub(super) fn value_in(history: &SortedFile, revision: u64, key: &[u8]) -> io::Result<Bytes> {
-    let place = place(revision, key);
-    let cursor = history.seek(&place, 0)?;
-    let Some(entry) = cursor.entry().filter(|entry| entry.key == place) else {
-        return Err(history.damaged(format_args!("missing value for revision {revision}")));
+    let entry_key = history_key(revision, key);
+    let cursor = history.seek(&entry_key, 0)?;
+    let Some(entry) = cursor.entry().filter(|entry| entry.key == entry_key) else {
+        return Err(history.corruption_error(format_args!("missing value for revision {revision}")));
     };
     Ok(cursor.keep(decode::<Option<Facts>>(history, entry.value)?.1))
 }
@@ -178,7 +178,8 @@ pub(super) fn changes_in(
         let (mut revision, mut changes) = (None, Vec::new());
         while let Some(entry) = cursor.entry() {
             let parts = entry.key.split_first_chunk::<8>();
-            let (at, key) = parts.ok_or_else(|| history.damaged("a change has no revision"))?;
+            let (at, key) =
+                parts.ok_or_else(|| history.corruption_error("a change has no revision"))?;
             if *revision.get_or_insert(*at) != *at {
                 break;
             }

@@ -1,9 +1,8 @@
 //! Flushes sealed changes to files.
 
 use super::{
-    LatestFiles, Older, Sealed,
+    LatestFiles, Older, Sealed, compaction,
     run::{Courtesy, Draft, Kind, Run, Span, names_in},
-    tidy,
 };
 use crate::{
     EtcdMutant, Kv,
@@ -23,7 +22,7 @@ use std::{
 };
 
 /// The number of key files above which they are merged while reading a snapshot.
-const MOST_UNMERGED: usize = 16;
+const MAX_UNMERGED: usize = 16;
 
 /// Filters the versions for a new key file. Versions must arrive in key order, newest first within each key.
 pub(super) struct Sieve {
@@ -64,30 +63,30 @@ pub(super) fn flush(
     store: &Kv,
     older: &Older,
     disk: &mut dyn Disk,
-    folder: &Path,
+    directory: &Path,
 ) -> io::Result<()> {
     let latest = &older.layers.latest;
     let written = latest.runs().end();
     if written == 0 {
-        disk.create_dir(folder)?;
+        disk.create_dir(directory)?;
     }
     for sealed in older.sealed().filter(|sealed| sealed.span.last > written) {
-        let keys = write_keys(store, latest, sealed, disk, folder)?;
+        let keys = write_keys(store, latest, sealed, disk, directory)?;
         let readable = sealed.memory.changes.range(store.compact_revision..);
         let marks = readable.map(|(at, changes)| (*at, changes.iter().map(Change::mark).collect()));
         let mut courtesy = Courtesy::default();
         // Do not yield to clients once memory is overfull, or they could starve the flush.
-        let has_time = sealed.weight <= latest.room.file_bytes();
-        let changes = older.kept_in(store, sealed, 0).inspect(|(_, changes)| {
+        let has_time = sealed.weight <= latest.memory_budget.file_bytes();
+        let changes = older.retained_in(store, sealed, 0).inspect(|(_, changes)| {
             let work = changes
                 .iter()
-                .map(|one| Courtesy::LOOKUP_BYTES + one.bytes());
+                .map(|change| Courtesy::LOOKUP_BYTES + change.bytes());
             courtesy.after(if has_time { work.sum() } else { 0 });
         });
         let content = (marks, changes);
-        let history = write_history(store, latest, sealed.span, content, disk, folder)?;
+        let history = write_history(store, latest, sealed.span, content, disk, directory)?;
         if !planted!(store.etcd_mutant, EtcdMutant::FolderUnsynced) {
-            disk.sync_dir(folder)?;
+            disk.sync_dir(directory)?;
         }
         let mut runs = latest.runs();
         runs.keys.push(keys);
@@ -101,25 +100,34 @@ fn write_keys(
     latest: &LatestFiles,
     sealed: &Sealed,
     disk: &mut dyn Disk,
-    folder: &Path,
+    directory: &Path,
 ) -> io::Result<Arc<Run>> {
     let revisions = sealed.memory.changes.iter();
     let versions = revisions.flat_map(|(at, changes)| changes.iter().map(|change| (*at, change)));
     let mut versions: Vec<_> = versions
-        .map(|(at, one)| (&one.key[..], Reverse(at), one))
+        .map(|(at, change)| (&change.key[..], Reverse(at), change))
         .collect();
     versions.sort_unstable_by_key(|(key, at, _)| (*key, *at));
     let name = latest.name(Kind::Keys, sealed.span);
-    let room = (sealed.memory.keys.len().max(1) as u64, &latest.room.cache);
+    let sizing = (
+        sealed.memory.keys.len().max(1) as u64,
+        &latest.memory_budget.cache,
+    );
     let mut sieve = Sieve::new(store, sealed.span);
-    Draft::write(disk, (folder, name), room, store.etcd_mutant, |draft| {
-        for (key, Reverse(at), change) in versions {
-            if sieve.keeps(key, (at, change.stored.is_none())) {
-                draft.add_version(at, change)?;
+    Draft::write(
+        disk,
+        (directory, name),
+        sizing,
+        store.etcd_mutant,
+        |draft| {
+            for (key, Reverse(at), change) in versions {
+                if sieve.keeps(key, (at, change.stored.is_none())) {
+                    draft.add_version(at, change)?;
+                }
             }
-        }
-        Ok(0)
-    })
+            Ok(0)
+        },
+    )
 }
 
 /// Writes a history file with these marks and changes.
@@ -132,20 +140,32 @@ pub(super) fn write_history(
         impl Iterator<Item = Revision>,
     ),
     disk: &mut dyn Disk,
-    folder: &Path,
+    directory: &Path,
 ) -> io::Result<Arc<Run>> {
-    let (name, room) = (latest.name(Kind::History, span), (0, &latest.room.cache));
-    Draft::write(disk, (folder, name), room, store.etcd_mutant, |draft| {
-        for (at, marks) in marks {
-            draft.add_marks(at, &marks)?;
-        }
-        let mut all = 0;
-        for (at, changes) in changes {
-            draft.add_changes(at, &changes)?;
-            all += changes.iter().map(|one| weight(one.bytes())).sum::<u64>();
-        }
-        Ok(all)
-    })
+    let (name, sizing) = (
+        latest.name(Kind::History, span),
+        (0, &latest.memory_budget.cache),
+    );
+    Draft::write(
+        disk,
+        (directory, name),
+        sizing,
+        store.etcd_mutant,
+        |draft| {
+            for (at, marks) in marks {
+                draft.add_marks(at, &marks)?;
+            }
+            let mut all = 0;
+            for (at, changes) in changes {
+                draft.add_changes(at, &changes)?;
+                all += changes
+                    .iter()
+                    .map(|change| weight(change.bytes()))
+                    .sum::<u64>();
+            }
+            Ok(all)
+        },
+    )
 }
 
 impl Kv {
@@ -154,23 +174,23 @@ impl Kv {
     pub(crate) fn make_room(
         &mut self,
         disk: &mut dyn Disk,
-        folder: &Path,
+        directory: &Path,
         (last, index): (u64, u64),
     ) -> io::Result<()> {
         if !(self.is_full() || self.older.is_some() && last == self.revision) {
             return Ok(());
         }
-        if let (None, Some(room)) = (&self.older, &self.room) {
-            room.go_on_after(&names_in(disk, folder)?);
+        if let (None, Some(memory_budget)) = (&self.older, &self.memory_budget) {
+            memory_budget.go_on_after(&names_in(disk, directory)?);
         }
         self.seal_through(last, index);
         let older = self.older.as_ref().expect("it was sealed");
-        flush(self, older, disk, folder)?;
+        flush(self, older, disk, directory)?;
         self.older.iter_mut().for_each(Older::refresh);
         // Later changes look up the versions that they replace, and must not search hundreds of files.
         let older = self.older.as_ref().expect("it was sealed");
-        if older.layers.runs.keys.len() > MOST_UNMERGED {
-            tidy::merge(self, older, disk, folder, &AtomicBool::new(false))?;
+        if older.layers.runs.keys.len() > MAX_UNMERGED {
+            compaction::merge(self, older, disk, directory, &AtomicBool::new(false))?;
             self.older.iter_mut().for_each(Older::refresh);
         }
         Ok(())

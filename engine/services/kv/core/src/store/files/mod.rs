@@ -3,11 +3,11 @@
 //! At each snapshot, the in-memory changes are sealed and written as one key file and one history file. [`tidy`] merges
 //! files later. `FILES.md`, next to the crate's README, explains why that is safe.
 
+mod compaction;
 mod entries;
 mod flush;
 mod run;
 mod saved;
-mod tidy;
 
 pub(super) use entries::KeyCursor;
 
@@ -56,16 +56,16 @@ fn read_all<T>(
 
 /// The memory budget and cache shared by all stores of one replica.
 #[derive(Debug)]
-pub(super) struct Room {
+pub(super) struct MemoryBudget {
     bytes: u64,
     cache: Cache,
     /// The last number assigned to a family or a file.
     numbers: AtomicU64,
 }
 
-impl Room {
-    fn new(bytes: u64) -> Arc<Room> {
-        Arc::new(Room {
+impl MemoryBudget {
+    fn new(bytes: u64) -> Arc<MemoryBudget> {
+        Arc::new(MemoryBudget {
             bytes,
             cache: Cache::new(bytes / 2),
             numbers: AtomicU64::new(0),
@@ -92,7 +92,7 @@ impl Room {
 /// [refreshed](StateFiles::refresh).
 #[derive(Debug)]
 struct LatestFiles {
-    room: Arc<Room>,
+    memory_budget: Arc<MemoryBudget>,
     family: Family,
     runs: Mutex<Runs>,
 }
@@ -106,7 +106,7 @@ impl LatestFiles {
         Name {
             family: self.family,
             span,
-            serial: self.room.next_number(),
+            serial: self.memory_budget.next_number(),
             kind,
         }
     }
@@ -133,15 +133,15 @@ struct Layers {
 pub(super) struct Older {
     layers: Arc<Layers>,
     /// The size of the uncompacted versions in each span of revisions, keyed by the revision before the span.
-    kept: OrdMap<u64, u64>,
+    retained: OrdMap<u64, u64>,
     /// The size freed here by compactions since the last snapshot.
     freed: u64,
 }
 
 impl Older {
-    fn new(room: &Arc<Room>, family: Family, runs: Runs) -> Older {
+    fn new(memory_budget: &Arc<MemoryBudget>, family: Family, runs: Runs) -> Older {
         let latest = LatestFiles {
-            room: room.clone(),
+            memory_budget: memory_budget.clone(),
             family,
             runs: Mutex::new(runs.clone()),
         };
@@ -152,7 +152,7 @@ impl Older {
         };
         Older {
             layers: Arc::new(layers),
-            kept: OrdMap::new(),
+            retained: OrdMap::new(),
             freed: 0,
         }
     }
@@ -212,23 +212,25 @@ impl Older {
         first: u64,
     ) -> Box<dyn Iterator<Item = Revision> + 'a> {
         let runs = self.history_from(first).iter();
-        let in_files = runs.flat_map(move |run| self.kept_in_file(store, run, first));
+        let in_files = runs.flat_map(move |run| self.retained_in_file(store, run, first));
         let sealed = self.sealed();
-        Box::new(in_files.chain(sealed.flat_map(move |one| self.kept_in(store, one, first))))
+        Box::new(
+            in_files.chain(sealed.flat_map(move |layer| self.retained_in(store, layer, first))),
+        )
     }
 
-    fn kept_in_file<'a>(
+    fn retained_in_file<'a>(
         &self,
         store: &'a Kv,
         run: &'a Run,
         first: u64,
     ) -> impl Iterator<Item = Revision> + use<'a> {
-        let kept = self.kept(run.name.span);
-        let all = (kept > 0).then(|| read_all(entries::changes_in(&run.file, first)));
-        only_kept(store, all.into_iter().flatten(), kept, run.file.note())
+        let retained = self.retained(run.name.span);
+        let all = (retained > 0).then(|| read_all(entries::changes_in(&run.file, first)));
+        only_retained(store, all.into_iter().flatten(), retained, run.file.note())
     }
 
-    fn kept_in<'a>(
+    fn retained_in<'a>(
         &self,
         store: &'a Kv,
         sealed: &'a Sealed,
@@ -236,23 +238,23 @@ impl Older {
     ) -> impl Iterator<Item = Revision> + use<'a> {
         let all = sealed.memory.changes.range(first..);
         let all = all.map(|(at, changes)| (*at, changes.clone()));
-        only_kept(store, all, self.kept(sealed.span), sealed.weight)
+        only_retained(store, all, self.retained(sealed.span), sealed.weight)
     }
 
     /// Returns the size of the retained versions in a span.
-    fn kept(&self, span: Span) -> u64 {
-        let parts = self.kept.range(span.after..span.last);
+    fn retained(&self, span: Span) -> u64 {
+        let parts = self.retained.range(span.after..span.last);
         parts.map(|(_, weight)| weight).sum()
     }
 
     /// Records that a compaction has discarded a version written at this revision.
     pub fn forget(&mut self, revision: u64, weight: u64) {
         if revision <= self.end() {
-            let (_, kept) = self
-                .kept
+            let (_, retained) = self
+                .retained
                 .get_prev_mut(&(revision - 1))
                 .expect("the first is at 0");
-            *kept -= weight;
+            *retained -= weight;
             self.freed += weight;
         }
     }
@@ -264,7 +266,7 @@ impl Older {
         for kind in [Kind::Keys, Kind::History] {
             runs.of(kind).retain(|run| run.name.span.last <= end);
         }
-        let waiting = self.sealed().filter(|one| one.span.last > runs.end());
+        let waiting = self.sealed().filter(|layer| layer.span.last > runs.end());
         let layers = Layers {
             latest: layers.latest.clone(),
             sealed: waiting.cloned().collect(),
@@ -272,21 +274,23 @@ impl Older {
         };
         let spans = layers.runs.history.iter().map(|run| run.name.span);
         let spans = spans.chain(layers.sealed.iter().map(|sealed| sealed.span));
-        self.kept = spans.map(|span| (span.after, self.kept(span))).collect();
+        self.retained = spans
+            .map(|span| (span.after, self.retained(span)))
+            .collect();
         self.layers = Arc::new(layers);
     }
 }
 
-/// Filters out the compacted changes of a layer whose total size is `all`, of which `kept` is retained.
-fn only_kept<'a>(
+/// Filters out the compacted changes of a layer whose total size is `all`, of which `retained` is retained.
+fn only_retained<'a>(
     store: &'a Kv,
     changes: impl Iterator<Item = Revision> + 'a,
-    kept: u64,
+    retained: u64,
     all: u64,
 ) -> impl Iterator<Item = Revision> + 'a {
-    changes.filter_map(move |revision| match kept == all {
+    changes.filter_map(move |revision| match retained == all {
         true => Some(revision),
-        false => store.kept_of(revision),
+        false => store.retained_changes(revision),
     })
 }
 
@@ -295,8 +299,11 @@ impl Kv {
     /// reaches half this size.
     #[must_use]
     pub fn with_memory(self, bytes: u64) -> Self {
-        let room = (bytes > 0).then(|| Room::new(bytes));
-        Kv { room, ..self }
+        let memory_budget = (bytes > 0).then(|| MemoryBudget::new(bytes));
+        Kv {
+            memory_budget,
+            ..self
+        }
     }
 
     /// Returns the size of the versions in memory, and of the file cache.
@@ -305,7 +312,7 @@ impl Kv {
             return self.counts.version_bytes;
         };
         let sealed: u64 = older.sealed().map(|sealed| sealed.weight).sum();
-        self.fresh_bytes + sealed + older.layers.latest.room.cache.bytes()
+        self.fresh_bytes + sealed + older.layers.latest.memory_budget.cache.bytes()
     }
 
     /// Returns the number of files and their total size in bytes.
@@ -325,9 +332,9 @@ impl Kv {
 
     /// Whether the in-memory changes should be flushed to files.
     fn is_full(&self) -> bool {
-        match (&self.older, &self.room) {
-            (Some(older), _) => self.fresh_bytes > older.layers.latest.room.file_bytes(),
-            (None, Some(room)) => self.counts.version_bytes > room.bytes / 2,
+        match (&self.older, &self.memory_budget) {
+            (Some(older), _) => self.fresh_bytes > older.layers.latest.memory_budget.file_bytes(),
+            (None, Some(memory_budget)) => self.counts.version_bytes > memory_budget.bytes / 2,
             (None, None) => false,
         }
     }
@@ -335,15 +342,15 @@ impl Kv {
     /// Seals the in-memory changes, which end at revision `last`. A store without files starts a family at log index
     /// `index`.
     fn seal_through(&mut self, last: u64, index: u64) {
-        if let (None, Some(room)) = (&self.older, &self.room) {
+        if let (None, Some(memory_budget)) = (&self.older, &self.memory_budget) {
             tracing::info!(
                 "the key-value store exceeds half of kv.memory_bytes; moving it to files"
             );
             let family = Family {
                 born: index,
-                number: room.next_number(),
+                number: memory_budget.next_number(),
             };
-            self.older = Some(Older::new(room, family, Runs::default()));
+            self.older = Some(Older::new(memory_budget, family, Runs::default()));
             self.fresh_bytes = self.counts.version_bytes;
         }
         let older = self
@@ -353,8 +360,10 @@ impl Kv {
         let after = older.end();
         older.freed = 0;
         if last > after {
-            let before = older.kept(Span { after: 0, last });
-            older.kept.insert(after, self.counts.version_bytes - before);
+            let before = older.retained(Span { after: 0, last });
+            older
+                .retained
+                .insert(after, self.counts.version_bytes - before);
             Arc::make_mut(&mut older.layers).sealed.push(Sealed {
                 span: Span { after, last },
                 weight: std::mem::take(&mut self.fresh_bytes),
@@ -374,12 +383,19 @@ impl StateFiles for Kv {
     }
 
     fn corruption(&self) -> Option<String> {
-        self.older.as_ref()?.layers.latest.room.cache.corruption()
+        self.older
+            .as_ref()?
+            .layers
+            .latest
+            .memory_budget
+            .cache
+            .corruption()
     }
 
     fn wants_snapshot(&self) -> bool {
         // Files can drop only versions that are compacted in the durable snapshot.
-        let frees_much = |older: &Older| older.freed > older.layers.latest.room.file_bytes();
+        let frees_much =
+            |older: &Older| older.freed > older.layers.latest.memory_budget.file_bytes();
         self.is_full() || self.older.as_ref().is_some_and(frees_much) && !self.is_sweeping()
     }
 
@@ -389,10 +405,10 @@ impl StateFiles for Kv {
         }
     }
 
-    fn write_files(&self, disk: &mut dyn Disk, folder: &Path) -> io::Result<Vec<u8>> {
+    fn write_files(&self, disk: &mut dyn Disk, directory: &Path) -> io::Result<Vec<u8>> {
         let older = self.older.as_ref().expect("it has files");
         assert_eq!(older.end(), self.revision, "the store must be sealed");
-        flush::flush(self, older, disk, folder)?;
+        flush::flush(self, older, disk, directory)?;
         Ok(saved::encode(self, older))
     }
 
@@ -401,7 +417,7 @@ impl StateFiles for Kv {
     }
 
     fn piece(&self, cursor: u64, bytes: usize) -> (Vec<u8>, Option<u64>) {
-        crate::snapshot::piece(self, cursor, bytes)
+        crate::snapshot::encode_chunk(self, cursor, bytes)
     }
 
     fn verify(&self) -> io::Result<()> {
@@ -414,19 +430,19 @@ impl StateFiles for Kv {
         Ok(())
     }
 
-    fn clear_up(&self, disk: &mut dyn Disk, folder: &Path) -> io::Result<()> {
-        tidy::clear_up(self.older.as_ref(), disk, folder)
+    fn clear_up(&self, disk: &mut dyn Disk, directory: &Path) -> io::Result<()> {
+        compaction::clear_up(self.older.as_ref(), disk, directory)
     }
 
     fn tidy(
         &mut self,
         disk: &mut dyn Disk,
-        folder: &Path,
+        directory: &Path,
         index: u64,
         stop: &AtomicBool,
     ) -> io::Result<bool> {
         self.refresh();
-        let has_worked = tidy::step(self, disk, folder, index, stop);
+        let has_worked = compaction::step(self, disk, directory, index, stop);
         self.refresh();
         match has_worked {
             Err(error) if error.kind() == io::ErrorKind::InvalidData => {

@@ -81,8 +81,8 @@ impl Name {
         })
     }
 
-    pub fn path(&self, folder: &Path) -> PathBuf {
-        folder.join(self.to_string())
+    pub fn path(&self, directory: &Path) -> PathBuf {
+        directory.join(self.to_string())
     }
 }
 
@@ -96,8 +96,8 @@ pub(super) struct Run {
 impl Run {
     /// Opens the file at `path`, whose final name is `name`.
     fn open(disk: &mut dyn Disk, path: &Path, name: Name, cache: &Cache) -> io::Result<Arc<Run>> {
-        let told = path.with_file_name(name.to_string()).display().to_string();
-        let file = SortedFile::open(told, disk.freeze(path)?, cache)?;
+        let display_path = path.with_file_name(name.to_string()).display().to_string();
+        let file = SortedFile::open(display_path, disk.freeze(path)?, cache)?;
         Ok(Arc::new(Run { name, file }))
     }
 
@@ -133,11 +133,11 @@ impl Runs {
     /// Opens the newest files of a family that cover the revisions up to `end`.
     pub fn open(
         disk: &mut dyn Disk,
-        folder: &Path,
+        directory: &Path,
         (family, end): (Family, u64),
         cache: &Cache,
     ) -> io::Result<Runs> {
-        let mut names = names_in(disk, folder)?;
+        let mut names = names_in(disk, directory)?;
         names.retain(|name| name.family == family && name.span.last <= end);
         names.sort_by_key(|name| (name.span.after, Reverse(name.serial)));
         let mut runs = Runs::default();
@@ -145,16 +145,17 @@ impl Runs {
             let mut reached = 0;
             for name in names.iter().filter(|name| name.kind == kind) {
                 if name.span.after == reached {
-                    let run = Run::open(disk, &name.path(folder), *name, cache)?;
+                    let run = Run::open(disk, &name.path(directory), *name, cache)?;
                     runs.of(kind).push(run);
                     reached = name.span.last;
                 }
             }
             if reached != end {
-                let (folder, extension) = (folder.display(), kind.extension());
-                let why =
-                    format!("{folder} is missing the .{extension} file after revision {reached}");
-                return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+                let (directory, extension) = (directory.display(), kind.extension());
+                let reason = format!(
+                    "{directory} is missing the .{extension} file after revision {reached}"
+                );
+                return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
             }
         }
         Ok(runs)
@@ -162,8 +163,8 @@ impl Runs {
 }
 
 /// Lists the finished files in a directory, which need not exist.
-pub(super) fn names_in(disk: &mut dyn Disk, folder: &Path) -> io::Result<Vec<Name>> {
-    match disk.list(folder) {
+pub(super) fn names_in(disk: &mut dyn Disk, directory: &Path) -> io::Result<Vec<Name>> {
+    match disk.list(directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
         listed => Ok(listed?
             .iter()
@@ -214,12 +215,12 @@ impl Draft<'_> {
     /// directory is not fsynced yet.
     pub fn write(
         disk: &mut dyn Disk,
-        (folder, name): (&Path, Name),
+        (directory, name): (&Path, Name),
         (keys, cache): (u64, &Cache),
         mutant: Option<EtcdMutant>,
         fill: impl FnOnce(&mut Draft<'_>) -> io::Result<u64>,
     ) -> io::Result<Arc<Run>> {
-        let path = folder.join(format!("{name}.tmp"));
+        let path = directory.join(format!("{name}.tmp"));
         let file = disk.open(&path, OpenMode::Create)?;
         let mut draft = Draft {
             disk: &mut *disk,
@@ -240,7 +241,7 @@ impl Draft<'_> {
         disk.close(file);
         let run = written.and_then(|()| Run::open(disk, &path, name, cache));
         match run {
-            Ok(_) => disk.rename(&path, &name.path(folder))?,
+            Ok(_) => disk.rename(&path, &name.path(directory))?,
             // If the disk is full, the next startup needs this space.
             Err(_) => drop(disk.remove(&path)),
         }

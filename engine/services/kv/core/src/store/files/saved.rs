@@ -1,7 +1,7 @@
 //! The local snapshot of a file-backed store: its counters, its metadata and its file family.
 
 use super::{
-    DEFAULT_MEMORY_BYTES, Older, REMEDY, Room,
+    DEFAULT_MEMORY_BYTES, MemoryBudget, Older, REMEDY,
     run::{Family, Runs, names_in},
 };
 use crate::{
@@ -38,7 +38,7 @@ pub(super) fn encode(store: &Kv, older: &Older) -> Vec<u8> {
         compact_revision: store.compact_revision,
         counts: store.counts,
         family: older.layers.latest.family,
-        kept: older.kept.clone(),
+        kept: older.retained.clone(),
         metadata: store.metadata.clone(),
         leased,
     })
@@ -50,21 +50,27 @@ impl Kv {
         &self,
         part: &[u8],
         disk: &mut dyn Disk,
-        folder: &Path,
+        directory: &Path,
     ) -> Result<Kv, ReadError> {
         let saved: Saved = postcard::from_bytes(part).map_err(snapshot::corrupt)?;
-        let room = self.room.clone();
-        let room = room.unwrap_or_else(|| Room::new(DEFAULT_MEMORY_BYTES));
-        room.go_on_after(&names_in(disk, folder)?);
-        let runs = match Runs::open(disk, folder, (saved.family, saved.revision), &room.cache) {
+        let memory_budget = self.memory_budget.clone();
+        let memory_budget =
+            memory_budget.unwrap_or_else(|| MemoryBudget::new(DEFAULT_MEMORY_BYTES));
+        memory_budget.go_on_after(&names_in(disk, directory)?);
+        let runs = match Runs::open(
+            disk,
+            directory,
+            (saved.family, saved.revision),
+            &memory_budget.cache,
+        ) {
             Err(error) if error.kind() == io::ErrorKind::InvalidData => {
                 return Err(snapshot::corrupt(format_args!("{error}. {REMEDY}")).into());
             }
             opened => opened?,
         };
         let mut older = Older {
-            kept: saved.kept,
-            ..Older::new(&room, saved.family, runs)
+            retained: saved.kept,
+            ..Older::new(&memory_budget, saved.family, runs)
         };
         older.refresh();
         let mut metadata = saved.metadata;

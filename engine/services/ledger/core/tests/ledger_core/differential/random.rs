@@ -149,8 +149,8 @@ impl Random {
 
     /// A transfer that was sent before, mostly with another value in one field.
     fn again(&mut self) -> Transfer {
-        let place = self.below(self.sent.len() as u64) as usize;
-        let mut transfer = self.sent[place];
+        let index = self.below(self.sent.len() as u64) as usize;
+        let mut transfer = self.sent[index];
         match self.below(12) {
             0 => transfer.debit_account_id = self.account_id(),
             1 => transfer.credit_account_id = self.account_id(),
@@ -216,14 +216,14 @@ impl Random {
 
     /// Makes a transfer one that posts or voids another.
     fn end(&mut self, transfer: &mut Transfer) {
-        let kept = transfer.flags & Transfer::LINKED;
+        let linked = transfer.flags & Transfer::LINKED;
         let (flag, all) = match self.once_in(2) {
             true => (Transfer::POST_PENDING_TRANSFER, u128::MAX),
             false => (Transfer::VOID_PENDING_TRANSFER, 0),
         };
-        transfer.flags = kept | flag | self.flags(&[(2, 40), (4, 40), (64, 60)]);
-        let place = self.below(self.pending.len() as u64 + 1) as usize;
-        transfer.pending_id = match self.pending.get(place) {
+        transfer.flags = linked | flag | self.flags(&[(2, 40), (4, 40), (64, 60)]);
+        let index = self.below(self.pending.len() as u64 + 1) as usize;
+        transfer.pending_id = match self.pending.get(index) {
             Some(id) => *id,
             None => self.old_id(),
         };

@@ -4,10 +4,10 @@ mod request;
 mod text;
 
 use holdfast_ledger::{Ledger, Memory};
-use request::{Answer, Request, answer};
+use request::{Request, Response, execute};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use text::{read_request, write_answer};
+use text::{read_request, write_response};
 
 /// The nanoseconds between two requests. Imports need gaps for times of their own.
 const PAUSE: u64 = 1_000_000;
@@ -31,9 +31,9 @@ impl Player {
         }
     }
 
-    fn play(&mut self, request: &Request) -> Answer {
+    fn play(&mut self, request: &Request) -> Response {
         self.clock += PAUSE;
-        answer(&mut self.ledger, self.clock, request)
+        execute(&mut self.ledger, self.clock, request)
     }
 
     /// Gives the times in an answer the names that the session has for them.
@@ -71,7 +71,7 @@ fn play(session: &str) -> (usize, Vec<String>) {
         }
         if let Some((request, want)) = read_request(&line, &player.times) {
             requests += 1;
-            let mut got = write_answer(&player.play(&request));
+            let mut got = write_response(&player.play(&request));
             for (got, want) in got.iter_mut().zip(want) {
                 player.rename(got, want);
             }
@@ -99,11 +99,11 @@ fn play(session: &str) -> (usize, Vec<String>) {
 
 #[test]
 #[allow(clippy::disallowed_methods, reason = "the sessions are files")]
-fn answers_are_as_recorded() {
-    let Some(folder) = holdfast_fixtures::public("ledger-sessions") else {
+fn responses_are_as_recorded() {
+    let Some(directory) = holdfast_fixtures::public("ledger-sessions") else {
         return;
     };
-    let files = std::fs::read_dir(folder).expect("a folder");
+    let files = std::fs::read_dir(directory).expect("a folder");
     let mut files: Vec<_> = files.map(|file| file.expect("a file").path()).collect();
     files.retain(|file| file.extension().is_some_and(|kind| kind == "jsonl"));
     files.sort();

@@ -21,7 +21,7 @@ pub enum Request {
 
 /// The answer to a request.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Answer {
+pub enum Response {
     CreatedAccounts(Vec<CreateResult<AccountStatus>>),
     CreatedTransfers(Vec<CreateResult<TransferStatus>>),
     Accounts(Vec<Account>),
@@ -31,26 +31,26 @@ pub enum Answer {
 }
 
 /// Asks a ledger when the clock shows `clock`.
-pub fn answer<H: History>(ledger: &mut Ledger<H>, clock: u64, request: &Request) -> Answer {
+pub fn execute<H: History>(ledger: &mut Ledger<H>, clock: u64, request: &Request) -> Response {
     match request {
         Request::CreateAccounts(accounts) => {
             let time = ledger.request_time(clock, accounts.len());
-            Answer::CreatedAccounts(ledger.create_accounts(time, accounts))
+            Response::CreatedAccounts(ledger.create_accounts(time, accounts))
         }
         Request::CreateTransfers(transfers) => {
             let time = ledger.request_time(clock, transfers.len());
-            Answer::CreatedTransfers(ledger.create_transfers(time, transfers))
+            Response::CreatedTransfers(ledger.create_transfers(time, transfers))
         }
-        Request::LookupAccounts(ids) => Answer::Accounts(ledger.lookup_accounts(ids)),
-        Request::LookupTransfers(ids) => Answer::Transfers(ledger.lookup_transfers(ids)),
+        Request::LookupAccounts(ids) => Response::Accounts(ledger.lookup_accounts(ids)),
+        Request::LookupTransfers(ids) => Response::Transfers(ledger.lookup_transfers(ids)),
         Request::GetAccountTransfers(filter) => {
-            Answer::Transfers(ledger.get_account_transfers(filter))
+            Response::Transfers(ledger.get_account_transfers(filter))
         }
         Request::GetAccountBalances(filter) => {
-            Answer::Balances(ledger.get_account_balances(filter))
+            Response::Balances(ledger.get_account_balances(filter))
         }
-        Request::QueryAccounts(filter) => Answer::Accounts(ledger.query_accounts(filter)),
-        Request::QueryTransfers(filter) => Answer::Transfers(ledger.query_transfers(filter)),
-        Request::GetChangeEvents(filter) => Answer::Changes(ledger.get_change_events(filter)),
+        Request::QueryAccounts(filter) => Response::Accounts(ledger.query_accounts(filter)),
+        Request::QueryTransfers(filter) => Response::Transfers(ledger.query_transfers(filter)),
+        Request::GetChangeEvents(filter) => Response::Changes(ledger.get_change_events(filter)),
     }
 }

@@ -1,6 +1,6 @@
 //! Requests and answers as JSON, in the format of the recorded sessions.
 
-use crate::sessions::request::{Answer, Request};
+use crate::sessions::request::{Request, Response};
 use holdfast_ledger::{
     Account, AccountFilter, ChangeEventsFilter, ChangedAccount, QueryFilter, Transfer,
 };
@@ -263,25 +263,25 @@ fn change(event: &holdfast_ledger::ChangeEvent) -> Value {
 }
 
 /// The results of an answer.
-pub fn write_answer(answer: &Answer) -> Vec<Value> {
+pub fn write_response(response: &Response) -> Vec<Value> {
     let created = |status: &str, timestamp: u64| json!({"status": status, "timestamp": timestamp});
-    match answer {
-        Answer::CreatedAccounts(results) => {
+    match response {
+        Response::CreatedAccounts(results) => {
             let results = results.iter();
             results
                 .map(|result| created(result.status.name(), result.timestamp))
                 .collect()
         }
-        Answer::CreatedTransfers(results) => {
+        Response::CreatedTransfers(results) => {
             let results = results.iter();
             results
                 .map(|result| created(result.status.name(), result.timestamp))
                 .collect()
         }
-        Answer::Accounts(accounts) => accounts.iter().map(account).collect(),
-        Answer::Transfers(transfers) => transfers.iter().map(transfer).collect(),
-        Answer::Changes(changes) => changes.iter().map(change).collect(),
-        Answer::Balances(balances) => {
+        Response::Accounts(accounts) => accounts.iter().map(account).collect(),
+        Response::Transfers(transfers) => transfers.iter().map(transfer).collect(),
+        Response::Changes(changes) => changes.iter().map(change).collect(),
+        Response::Balances(balances) => {
             let balances = balances.iter().map(|balance| {
                 object(json!({
                     "debits_pending": long(balance.debits_pending),

@@ -1,0 +1,13 @@
+//! Deprecated aliases for released names.
+
+use crate::Client;
+use crate::ClientError;
+use crate::wire::dht::DhtKeptReply;
+
+impl Client {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `dht_republished`")]
+    pub async fn dht_kept(&self) -> Result<DhtKeptReply, ClientError> {
+        self.dht_republished().await
+    }
+}

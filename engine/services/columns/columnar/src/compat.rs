@@ -1,0 +1,11 @@
+//! Deprecated aliases for released names.
+
+use crate::Schema;
+
+impl Schema {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `column_indexes`")]
+    pub fn places(&self, ids: &[u32]) -> Vec<usize> {
+        self.column_indexes(ids)
+    }
+}

@@ -1,0 +1,12 @@
+//! Deprecated aliases for released names.
+
+use crate::Kv;
+use crate::SnapshotChunks;
+
+impl Kv {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `snapshot_chunks`")]
+    pub fn snapshot_pieces(&self) -> SnapshotChunks {
+        self.snapshot_chunks()
+    }
+}

@@ -1,0 +1,18 @@
+//! Deprecated aliases for released names.
+
+use crate::credentials::Credentials;
+use holdfast_links::LinksSection;
+use holdfast_links::SiteSection;
+
+impl Credentials {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `configure`")]
+    pub fn tell(
+        &self,
+        site: SiteSection,
+        links: &mut LinksSection,
+        starts: &[String],
+    ) -> Result<(), String> {
+        self.configure(site, links, starts)
+    }
+}

@@ -1,0 +1,117 @@
+//! Statuses and the answers to recalls, whose levels inherit from each other.
+
+use crate::{euros, fault, items, some, xml};
+use holdfast_iso20022::{Level, ReasonKind, Verdict, reason};
+
+fn report(group: &str, batch: &str) -> String {
+    xml(&format!(
+        "Document{{CstmrPmtStsRpt{{GrpHdr{{MsgId{{S}}}}
+        OrgnlGrpInfAndSts{{OrgnlMsgId{{M}} OrgnlMsgNmId{{pain.001.001.09}} {group}}}
+        OrgnlPmtInfAndSts{{OrgnlPmtInfId{{B}} {batch}}}}}}}"
+    ))
+}
+
+#[test]
+fn a_transaction_without_a_status_is_rejected_only_if_the_bank_says_so() {
+    let transactions = "TxInfAndSts{OrgnlEndToEndId{bare}}
+        TxInfAndSts{OrgnlEndToEndId{told} StsRsnInf{Rsn{Cd{AC04}}}}";
+    let outcome = |group: &str| {
+        let statuses = items!(Statuses, report(group, transactions));
+        let show = |status: &holdfast_iso20022::Status| {
+            let id = status.refs.end_to_end.as_ref()?;
+            Some(format!(
+                "{id} {} {}",
+                status.code,
+                status.reason.code.as_ref()?
+            ))
+        };
+        let count = statuses
+            .iter()
+            .filter(|status| status.level == Level::Transaction)
+            .count();
+        let shown: Vec<String> = statuses.iter().filter_map(show).collect();
+        assert_eq!(shown.len(), count);
+        shown
+    };
+    assert_eq!(outcome("GrpSts{ACWC}"), [""; 0]);
+    assert_eq!(outcome("GrpSts{PART}"), ["told RJCT AC04"]);
+    assert_eq!(
+        outcome("GrpSts{RJCT} StsRsnInf{Rsn{Cd{DU01}}}"),
+        ["bare RJCT DU01", "told RJCT AC04"]
+    );
+}
+
+#[test]
+fn a_status_between_banks_finds_its_own_group() {
+    let statuses = items!(
+        Statuses,
+        xml("Document{FIToFIPmtStsRpt{GrpHdr{MsgId{S}}
+        OrgnlGrpInfAndSts{OrgnlMsgId{M1} GrpSts{RJCT}} OrgnlGrpInfAndSts{OrgnlMsgId{M2} GrpSts{ACSP}}
+        TxInfAndSts{OrgnlGrpInf{OrgnlMsgId{M2}} OrgnlTxId{T2}}
+        TxInfAndSts{OrgnlGrpInf{OrgnlMsgId{M1}} OrgnlEndToEndId{NOTPROVIDED} OrgnlTxId{T1}
+            StsRsnInf{Rsn{Prtry{X1}} AddtlInf{no} AddtlInf{way}} OrgnlTxRef{IntrBkSttlmAmt@EUR{7}}}}}")
+    );
+    let levels: Vec<Level> = statuses.iter().map(|status| status.level).collect();
+    assert_eq!(levels, [Level::Transaction, Level::Group, Level::Group]);
+    let first = &statuses[0];
+    assert_eq!(
+        (&first.refs.transaction, &first.refs.end_to_end),
+        (&some("T1"), &None)
+    );
+    assert_eq!(
+        (&first.reason.code, &first.reason.text),
+        (&some("X1"), &some("no way"))
+    );
+    assert_eq!(first.money, Some(euros(700)));
+}
+
+#[test]
+fn a_resolution_takes_the_nearest_verdict() {
+    let verdicts = |status: &str, details: &str| {
+        let text = xml(&format!(
+            "Document{{RsltnOfInvstgtn{{Assgnmt{{Id{{A}}}} RslvdCase{{Id{{C}}}} Sts{{Conf{{{status}}}}} {details}}}}}"
+        ));
+        let resolutions = items!(Resolutions, text);
+        assert!(
+            resolutions
+                .iter()
+                .all(|resolution| resolution.case == some("C"))
+        );
+        Vec::from_iter(resolutions.iter().map(|resolution| resolution.verdict))
+    };
+    let two = "CxlDtls{OrgnlPmtInfAndSts{OrgnlPmtInfId{B}
+        TxInfAndSts{OrgnlEndToEndId{1} TxCxlSts{RJCR}} TxInfAndSts{OrgnlEndToEndId{2}}}}";
+    assert_eq!(verdicts("CNCL", two), [Verdict::Refused, Verdict::Accepted]);
+    assert_eq!(verdicts("PECR", two), [Verdict::Refused, Verdict::Pending]);
+    assert_eq!(verdicts("RJCR", ""), [Verdict::Refused]);
+    let group = "CxlDtls{OrgnlGrpInfAndSts{OrgnlMsgId{M} GrpCxlSts{ACCR}}}";
+    assert_eq!(verdicts("PDCR", group), [Verdict::Accepted]);
+}
+
+#[test]
+fn returns_must_add_up_to_their_total() {
+    let text = xml(
+        "Document{PmtRtr{GrpHdr{MsgId{R} NbOfTxs{1} TtlRtrdIntrBkSttlmAmt@EUR{10}}
+        TxInf{RtrdIntrBkSttlmAmt@EUR{9.5}}}}",
+    );
+    assert_eq!(
+        fault(&text),
+        "line 1, GrpHdr/TtlRtrdIntrBkSttlmAmt: the sum is 10, but the amounts add up to 9.50"
+    );
+}
+
+#[test]
+fn reasons_determine_the_next_step() {
+    let kinds = ["ac04", "CNOR", "TM01", "AM05", "XX99"].map(|code| Some(reason(code)?.kind));
+    use ReasonKind::*;
+    assert_eq!(
+        kinds,
+        [
+            Some(Account),
+            Some(Rail),
+            Some(Timing),
+            Some(Duplicate),
+            None
+        ]
+    );
+}

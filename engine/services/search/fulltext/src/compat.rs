@@ -1,0 +1,23 @@
+//! Deprecated aliases for released names.
+
+use crate::Address;
+use crate::Error;
+use crate::Key;
+use crate::Search;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `with_cancellation`")]
+pub use crate::with_cancellation as while_wanted;
+
+impl<'a> Search<'a> {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `top_counts`")]
+    pub fn most_frequent(
+        self,
+        name: &str,
+        documents: &[Address],
+        size: usize,
+    ) -> Result<(Vec<(Key, u64)>, u64), Error> {
+        self.top_counts(name, documents, size)
+    }
+}

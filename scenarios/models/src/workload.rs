@@ -1,0 +1,367 @@
+//! The workload: an operator that switches versions, and clients that request predictions.
+
+use super::{
+    files::{FEATURES, PICKS, SPLIT, file},
+    history::{History, Inference, Routes, Seen},
+};
+use bytes::Bytes;
+use futures_util::future::join_all;
+use holdfast_harness::client::TestClient;
+use holdfast_inference::{
+    Parameter, Request,
+    rest::{read_reply, write_request},
+};
+use holdfast_models::Changed;
+use holdfast_node::{
+    client::{Call, Effect},
+    http::ProblemKind,
+};
+use holdfast_sim::draw::{Domain, SeededRng};
+use holdfast_tensor::{Data, Tensor};
+use http::{HeaderName, Method, header::CONTENT_TYPE};
+use serde_json::{Value, json};
+use std::{sync::Mutex, time::Duration};
+
+pub(super) const MODEL: &str = "m";
+/// The maximum time that a request may wait at a node.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+pub(super) fn lock(history: &Mutex<History>) -> std::sync::MutexGuard<'_, History> {
+    history.lock().expect("no panic under this lock")
+}
+
+/// Makes changes sequentially, retrying each until its outcome is known, and tracks the expected routes.
+pub(super) struct Operator<'a> {
+    pub client: TestClient,
+    pub history: &'a Mutex<History>,
+    pub routes: Routes,
+    /// The previously live versions.
+    pub earlier: Vec<u64>,
+}
+
+impl Operator<'_> {
+    async fn change(&mut self, method: Method, path: &str, body: Vec<u8>) -> Option<Changed> {
+        let key = (
+            HeaderName::from_static("idempotency-key"),
+            format!("\"{:032x}\"", self.client.requests),
+        );
+        let json = body
+            .starts_with(b"{")
+            .then(|| (CONTENT_TYPE, "application/json".to_owned()));
+        let call = Call {
+            headers: json.into_iter().chain([key]).collect(),
+            body: Bytes::from(body).into(),
+            ..Call::new(method, format!("/v1/models/{MODEL}{path}"), Effect::Command)
+        };
+        let response = self.client.insist(None, &call).await?;
+        Some(serde_json::from_slice(&response).expect("it is a change"))
+    }
+
+    async fn order(&mut self, verb: &str, body: Value) -> Option<Changed> {
+        self.change(Method::POST, verb, body.to_string().into())
+            .await
+    }
+
+    fn go_live(&mut self, version: u64) {
+        self.earlier
+            .extend(Some(self.routes.live).filter(|live| *live != version && *live > 0));
+        (self.routes.live, self.routes.canary) = (version, None);
+        self.routes.shadow.take_if(|shadow| *shadow == version);
+    }
+
+    async fn add(&mut self) -> Option<Changed> {
+        let mark = lock(self.history).marks.len() as u32 + 1;
+        let (role, percent) = (
+            self.client.rng.range(0, 4) * u64::from(mark > 1),
+            self.client.rng.range(20, 80),
+        );
+        let query = [
+            String::new(),
+            format!("?role=canary&percent={percent}"),
+            "?role=shadow".to_owned(),
+            "?role=none".to_owned(),
+        ];
+        let changed = self
+            .change(
+                Method::POST,
+                &format!("/versions{}", query[role as usize]),
+                file(mark),
+            )
+            .await?;
+        let number = changed.version.as_ref()?.number;
+        let before = lock(self.history).marks.insert(number, mark);
+        self.client.check(before.is_none(), "one-version", || {
+            format!("expected a new version number for a new file, got version {number} again")
+        })?;
+        match role {
+            0 => self.go_live(number),
+            1 => self.routes.canary = Some((number, percent)),
+            2 => self.routes.shadow = Some(number),
+            _ => {}
+        }
+        self.routes.versions.push(number);
+        Some(changed)
+    }
+
+    async fn step(&mut self) -> Option<Changed> {
+        let Routes {
+            live,
+            canary,
+            shadow,
+            alias,
+            versions,
+        } = self.routes.clone();
+        // Prefer the newest versions.
+        let back = self.client.rng.range(0, versions.len().min(3) as u64) as usize;
+        let version = versions[versions.len() - 1 - back];
+        let is_free = ![
+            Some(live),
+            canary.map(|(version, _)| version),
+            shadow,
+            alias,
+        ]
+        .contains(&Some(version));
+        match self.client.rng.range(0, 10) {
+            0 => {
+                self.go_live(version);
+                self.order("/deploy", json!({"version": version})).await
+            }
+            1 if version != live => {
+                let percent = self.client.rng.range(20, 80);
+                self.routes.canary = Some((version, percent));
+                self.order("/canary", json!({"version": version, "percent": percent}))
+                    .await
+            }
+            2 => {
+                self.routes.alias = Some(version);
+                self.order("/alias", json!({"alias": "staging", "version": version}))
+                    .await
+            }
+            3..=5 if canary.is_some() || self.earlier.iter().any(|earlier| *earlier != live) => {
+                if self.routes.canary.take().is_none() {
+                    self.routes.live = std::iter::from_fn(|| self.earlier.pop())
+                        .find(|earlier| *earlier != live)?;
+                    self.routes
+                        .shadow
+                        .take_if(|shadow| *shadow == self.routes.live);
+                }
+                self.client.world.mark("rolled-back");
+                self.change(Method::POST, "/rollback", Vec::new()).await
+            }
+            6 | 7 if is_free => {
+                self.routes.versions.retain(|other| *other != version);
+                self.earlier.retain(|other| *other != version);
+                self.change(Method::DELETE, &format!("?version={version}"), Vec::new())
+                    .await
+            }
+            _ => self.add().await,
+        }
+    }
+
+    /// Records the routes of a new revision, and checks the replies that arrived before them.
+    fn note(&self, changed: &Changed) -> Option<()> {
+        let revision = changed.model.revision;
+        let mut history = lock(self.history);
+        history.routes.insert(revision, self.routes.clone());
+        let mut early = history.seen.iter().filter(|seen| seen.revision == revision);
+        early.try_for_each(|seen| history.check(&self.client, seen))
+    }
+
+    pub async fn run(&mut self) -> Option<()> {
+        let changed = self.add().await?;
+        self.note(&changed)?;
+        let rng = &mut self.client.rng;
+        let delay = format!("{}ms", [0, 20, 150, 150][rng.range(0, 4) as usize]);
+        let tuning = json!({"delay": delay, "batch_rows": rng.range(3, 9), "queue": rng.range(3, 12), "instances": rng.range(1, 3)});
+        let changed = self
+            .change(Method::PATCH, "", tuning.to_string().into())
+            .await?;
+        self.note(&changed)?;
+
+        let mut steps = self.client.world.steps(1..1_500);
+        while let Some(mut rng) = steps.next().await {
+            // Changes in quick succession overlap with the loading of files.
+            for _ in 0..*rng.pick(&[1, 1, 2, 2, 3, 4]) {
+                self.client.rng = SeededRng::new(rng.bits(), Domain::Workload, 0);
+                let changed = self.step().await?;
+                self.note(&changed)?;
+            }
+        }
+        Some(())
+    }
+}
+
+/// Generates a random request. In some rows, the first feature is exactly the split threshold.
+pub(super) fn draw(client: &mut TestClient, history: &Mutex<History>, id: String) -> Inference {
+    let (rng, history) = (&mut client.rng, lock(history));
+    let rows = rng.range(1, 4) as usize;
+    let feature = |_| {
+        if rng.range(0, 8) == 0 {
+            SPLIT
+        } else {
+            rng.range(0, 1_000) as f32 / 997.0
+        }
+    };
+    let x = Data::F32((0..rows * FEATURES).map(feature).collect());
+    let picks = Data::I64(
+        (0..rows)
+            .map(|_| rng.range(0, PICKS as u64 + 1) as i64)
+            .collect(),
+    );
+    let tensors = [(vec![rows, FEATURES], x), (vec![rows], picks)];
+    let newest = history
+        .marks
+        .last_key_value()
+        .map_or(0, |(number, _)| *number);
+    Inference {
+        id,
+        inputs: tensors
+            .map(|(shape, data)| Tensor::new(shape, data).expect("the shape fits"))
+            .into(),
+        version: match rng.range(0, 8) {
+            0 => "staging".to_owned(),
+            1 => rng.range(1, newest + 2).to_string(),
+            2 => (newest + 1).to_string(),
+            _ => String::new(),
+        },
+        unit: format!("user-{}", rng.range(0, 30)),
+        priority: rng.range(1, 4),
+        min_revision: history
+            .routes
+            .last_key_value()
+            .filter(|_| rng.range(0, 3) == 0)
+            .map_or(0, |(revision, _)| *revision),
+    }
+}
+
+impl Inference {
+    pub(super) fn is_valid(&self) -> bool {
+        matches!(self.inputs[1].data(), Data::I64(picks) if picks.iter().all(|pick| *pick < PICKS))
+    }
+
+    pub(super) fn call(&self) -> Call {
+        let numbers = [
+            ("priority", self.priority),
+            ("min_revision", self.min_revision),
+            ("timeout", TIMEOUT.as_micros() as u64),
+        ];
+        let numbers = numbers.map(|(name, value)| (name.to_owned(), Parameter::Int(value as i64)));
+        let request = Request {
+            id: self.id.clone(),
+            parameters: numbers
+                .into_iter()
+                .chain([("unit".to_owned(), Parameter::Text(self.unit.clone()))])
+                .collect(),
+            inputs: ["x", "pick"]
+                .map(str::to_owned)
+                .into_iter()
+                .zip(self.inputs.clone())
+                .collect(),
+            ..Request::default()
+        };
+        let version = if self.version.is_empty() {
+            String::new()
+        } else {
+            format!("/versions/{}", self.version)
+        };
+        Call {
+            body: Bytes::from(write_request(&request).bytes).into(),
+            ..Call::new(
+                Method::POST,
+                format!("/v2/models/{MODEL}{version}/infer"),
+                Effect::Read,
+            )
+        }
+    }
+}
+
+/// Sends a request without retrying. Returns the reply, if any.
+async fn infer(
+    client: &TestClient,
+    history: &Mutex<History>,
+    node: usize,
+    request: Inference,
+) -> Option<Seen> {
+    let began = client.world.now();
+    let error = match client.clients[node].send(&request.call()).await {
+        Ok(response) => {
+            return Some(Seen::of(
+                request,
+                read_reply(&response.body, None).expect("it is a reply"),
+            ));
+        }
+        Err(error) => error,
+    };
+    let (message, elapsed) = (error.to_string(), client.world.now() - began);
+    match error.problem_kind()? {
+        ProblemKind::BadRequest => {
+            client.world.mark("one-request-failed");
+            client.check(!request.is_valid(), "answered-once", || {
+                format!(
+                    "expected a prediction for valid request {}, got: {message}",
+                    request.id
+                )
+            })?;
+        }
+        ProblemKind::ReadTimeout if message.contains("its timeout") => {
+            client.check(elapsed > TIMEOUT / 2, "answered-once", || {
+                format!(
+                    "expected request {} to wait {TIMEOUT:?}, got a timeout after {elapsed:?}",
+                    request.id
+                )
+            })?;
+        }
+        ProblemKind::Overloaded => client.world.mark("queue-full"),
+        ProblemKind::Unavailable if message.contains("SHA-256") => {
+            lock(history).without_file.push(message)
+        }
+        _ => {}
+    }
+    None
+}
+
+/// Sends bursts of concurrent requests, each to one node, until the faults end.
+pub(super) async fn use_model(
+    client: &mut TestClient,
+    history: &Mutex<History>,
+    name: u64,
+) -> Option<()> {
+    let mut newest = vec![0; client.clients.len()];
+    let mut steps = client.world.steps(1..900);
+    while let Some(rng) = steps.next().await {
+        client.rng = rng;
+        let node = client.rng.range(0, newest.len() as u64) as usize;
+        let mut burst = Vec::new();
+        for index in 0..client.rng.range(1, 6) {
+            client.requests += 1;
+            burst.push(draw(
+                client,
+                history,
+                format!("{name}-{}-{index}", steps.number()),
+            ));
+        }
+
+        let before = newest[node];
+        let replies = join_all(
+            burst
+                .into_iter()
+                .map(|request| infer(client, history, node, request)),
+        );
+        for seen in replies.await.into_iter().flatten() {
+            let revision = seen.revision;
+            let observed = before.max(seen.request.min_revision);
+            client.check(revision >= observed, "no-way-back", || {
+                let (id, node) = (&seen.request.id, node + 1);
+                format!("request {id} to node-{node}: expected at least revision {observed}, got {revision}")
+            })?;
+            newest[node] = newest[node].max(revision);
+
+            let mut history = lock(history);
+            if history.routes.contains_key(&revision) {
+                history.check(client, &seen)?;
+            }
+            history.seen.push(seen);
+        }
+    }
+    Some(())
+}
