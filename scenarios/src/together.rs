@@ -276,12 +276,11 @@ impl Pauses<'_> {
             rush(self.world).as_nanos() as u64,
         );
         let is_calm = now < rush && now % BOUTS_APART_NS > BOUT_NS;
-        let pause = match is_calm {
-            true => {
-                let next_bout = now.next_multiple_of(BOUTS_APART_NS).min(rush);
-                self.rng.range(1, 120 * SECOND).min(next_bout - now)
-            }
-            false => self.rng.range(1, SECOND),
+        let pause = if is_calm {
+            let next_bout = now.next_multiple_of(BOUTS_APART_NS).min(rush);
+            self.rng.range(1, 120 * SECOND).min(next_bout - now)
+        } else {
+            self.rng.range(1, SECOND)
         };
         self.world.sleep(Duration::from_nanos(pause)).await;
         self.owed = self.owed.saturating_sub(1);

@@ -115,9 +115,10 @@ impl<E> EventHeap<E> {
     /// Takes the next event if it is due at `now` or before.
     #[inline]
     pub fn pop_due(&mut self, now: u64) -> Option<(u64, E)> {
-        match self.next_at()? <= now {
-            true => self.pop(),
-            false => None,
+        if self.next_at()? <= now {
+            self.pop()
+        } else {
+            None
         }
     }
 
@@ -151,9 +152,10 @@ impl<E> EventHeap<E> {
                 [a, b, c, d, ..] => {
                     let (left, left_key) = if b < a { (1, *b) } else { (0, *a) };
                     let (right, right_key) = if d < c { (3, *d) } else { (2, *c) };
-                    match right_key < left_key {
-                        true => (right, right_key),
-                        false => (left, left_key),
+                    if right_key < left_key {
+                        (right, right_key)
+                    } else {
+                        (left, left_key)
                     }
                 }
                 [] => break,

@@ -514,9 +514,10 @@ impl Links {
         for from in 0..self.endpoints {
             for to in 0..self.endpoints {
                 let index = self.link_index(from, to);
-                let base_loss = match self.links[index].is_steady {
-                    true => 0.0,
-                    false => self.base_loss,
+                let base_loss = if self.links[index].is_steady {
+                    0.0
+                } else {
+                    self.base_loss
                 };
                 let (mut blocks, mut delayed_until, mut passes) = (0, 0, 1.0 - base_loss);
                 for fault in self.faults.values() {
@@ -573,9 +574,10 @@ impl Link {
     /// Converts a transmission time in picoseconds to the nanoseconds for which it occupies this link.
     #[inline]
     fn duration(&self, picoseconds: u64) -> u64 {
-        match self.is_steady {
-            true => 0,
-            false => picoseconds / 1_000,
+        if self.is_steady {
+            0
+        } else {
+            picoseconds / 1_000
         }
     }
 

@@ -78,11 +78,12 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     }
     let status = command.status();
     let status = status.map_err(XtaskError::io("start the explorer"))?;
-    match status.success() {
-        true => Ok(Verdict::Passed),
+    if status.success() {
+        Ok(Verdict::Passed)
+    } else {
         // The explorer has already printed the reason.
-        false => Err(XtaskError::Usage(
+        Err(XtaskError::Usage(
             "the explorer exited with an error".into(),
-        )),
+        ))
     }
 }

@@ -134,12 +134,13 @@ impl Identity {
     }
 
     fn check_lock(&self, scope: Scope) -> Result<(), Problem> {
-        match self.is_locked_out && scope != Scope::STATUS_READ {
-            true => Err(invalid(
+        if self.is_locked_out && scope != Scope::STATUS_READ {
+            Err(invalid(
                 "etcd authentication is enabled, so this API also requires an API key, but the node has none. Set \
                  auth.mode = \"keys\" (`engine keys new` generates a key), or run `etcdctl auth disable`",
-            )),
-            false => Ok(()),
+            ))
+        } else {
+            Ok(())
         }
     }
 
@@ -392,9 +393,10 @@ fn presented(headers: &HeaderMap) -> Result<String, Problem> {
         ));
     }
     let text = value.to_str().unwrap_or("");
-    match is_bearer {
-        true => authorized(text),
-        false => Ok(text.to_owned()),
+    if is_bearer {
+        authorized(text)
+    } else {
+        Ok(text.to_owned())
     }
 }
 

@@ -126,9 +126,10 @@ fn unexpected(bytes: &[u8], location: &str, error: &serde_json::Error) -> Proble
     let is_json = serde_json::from_slice::<serde::de::IgnoredAny>(bytes).is_ok();
     let message = reword_json_error(&error.to_string(), is_json);
     // Inside an array, the column alone does not identify the element.
-    let location = match location.contains('[') {
-        true => format!("{location}: "),
-        false => String::new(),
+    let location = if location.contains('[') {
+        format!("{location}: ")
+    } else {
+        String::new()
     };
     Problem::bad_request(format!("invalid JSON body: {location}{message}"))
 }

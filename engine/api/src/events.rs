@@ -46,9 +46,10 @@ impl Event<'_> {
             write_field("retry", &retry.as_millis().to_string(), out);
         }
         // CR, LF and CRLF all terminate a field.
-        let data = match self.data.contains('\r') {
-            true => Cow::Owned(self.data.replace("\r\n", "\n").replace('\r', "\n")),
-            false => Cow::Borrowed(self.data),
+        let data = if self.data.contains('\r') {
+            Cow::Owned(self.data.replace("\r\n", "\n").replace('\r', "\n"))
+        } else {
+            Cow::Borrowed(self.data)
         };
         for line in data.split('\n') {
             write_field("data", line, out);

@@ -37,9 +37,10 @@ impl ByteRange {
             }
             _ => return ByteRange::Whole,
         };
-        match start < end {
-            true => ByteRange::Part(start, end),
-            false => ByteRange::Unsatisfiable,
+        if start < end {
+            ByteRange::Part(start, end)
+        } else {
+            ByteRange::Unsatisfiable
         }
     }
 }

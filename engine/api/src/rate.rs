@@ -87,9 +87,10 @@ impl RateLimiter {
             .max(now);
         let next_full_at = full_at.saturating_add(Duration::from_nanos(self.token));
         let over = next_full_at.since(now).saturating_sub(self.capacity());
-        let (full_at, retry_in) = match over.is_zero() {
-            true => (next_full_at, None),
-            false => (full_at, Some(over)),
+        let (full_at, retry_in) = if over.is_zero() {
+            (next_full_at, None)
+        } else {
+            (full_at, Some(over))
         };
         buckets.full_at.insert(client, full_at);
         let full_in = full_at.since(now);
@@ -149,9 +150,10 @@ impl Buckets {
             // Throttle sweeps, so that a flood of clients does not cause a full scan per request.
             self.sweep_at = now.saturating_add(capacity.clamp(MIN_SWEEP, MAX_SWEEP));
         }
-        match self.full_at.len() < MAX_CLIENTS {
-            true => client,
-            false => Client::Others,
+        if self.full_at.len() < MAX_CLIENTS {
+            client
+        } else {
+            Client::Others
         }
     }
 }

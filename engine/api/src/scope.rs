@@ -179,12 +179,13 @@ impl Grant {
     /// [`UnknownScope`] when it covers none.
     pub fn check(&self, known: &[Scope]) -> Result<(), UnknownScope> {
         let is_known = known.iter().any(|scope| self.prefix_for(*scope).is_some());
-        match is_known && self.has_plain_prefix() {
-            true => Ok(()),
-            false => Err(UnknownScope {
+        if is_known && self.has_plain_prefix() {
+            Ok(())
+        } else {
+            Err(UnknownScope {
                 input: self.0.chars().take(64).collect(),
                 known: known.iter().map(|s| s.0).collect::<Vec<_>>().join(", "),
-            }),
+            })
         }
     }
 
@@ -195,11 +196,12 @@ impl Grant {
     /// A message that shows the correct form.
     pub fn check_single(&self) -> Result<(), &'static str> {
         let mut rest = self.0.split(',').skip(1);
-        match rest.any(|part| part.trim().parse::<Grant>().is_ok()) {
-            true => Err(
+        if rest.any(|part| part.trim().parse::<Grant>().is_ok()) {
+            Err(
                 "scopes cannot be comma-separated: pass each one separately, as in --scope kv:read:a/ --scope kv:write:b/",
-            ),
-            false => Ok(()),
+            )
+        } else {
+            Ok(())
         }
     }
 
@@ -245,9 +247,10 @@ impl FromStr for Grant {
     /// Parses a grant. [`Grant::check`] validates it against the existing services.
     fn from_str(text: &str) -> Result<Grant, UnknownScope> {
         let grant = Grant(text.to_owned());
-        match grant.is_well_formed() {
-            true => Ok(grant),
-            false => Err(grant.check(&Scope::ALL).expect_err("it covers no scope")),
+        if grant.is_well_formed() {
+            Ok(grant)
+        } else {
+            Err(grant.check(&Scope::ALL).expect_err("it covers no scope"))
         }
     }
 }

@@ -407,9 +407,10 @@ async fn idle_or_stalled(
     let mut poll_interval = limits.head_timeout.min(limits.write_timeout) / 4;
     let mut is_stopping = false;
     loop {
-        let idle = match is_stopping {
-            true => SHUTDOWN_IDLE_TIMEOUT,
-            false => limits.head_timeout.max(streams.allowed_idling()),
+        let idle = if is_stopping {
+            SHUTDOWN_IDLE_TIMEOUT
+        } else {
+            limits.head_timeout.max(streams.allowed_idling())
         };
         if streams.are_idle(idle) || streams.have_stalled(limits.write_timeout) {
             return;

@@ -424,9 +424,10 @@ impl Socket {
                 self.put(Message::text(message)).await?;
             }
             if is_over {
-                let code = match stops.is_some_and(|stops| *stops.borrow()) {
-                    true => CloseCode::Away,
-                    false => CloseCode::Normal,
+                let code = if stops.is_some_and(|stops| *stops.borrow()) {
+                    CloseCode::Away
+                } else {
+                    CloseCode::Normal
                 };
                 self.close(code.into(), "").await;
                 return Ok(());

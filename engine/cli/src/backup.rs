@@ -125,9 +125,10 @@ impl Backup {
         let is_file = !matches!(to, To::Stream(_));
         let query = BackupQuery {
             blobs: self.blobs,
-            consistency: match self.stale {
-                true => Consistency::Stale,
-                false => Consistency::Linearizable,
+            consistency: if self.stale {
+                Consistency::Stale
+            } else {
+                Consistency::Linearizable
             },
         };
         let mut sink = Sink {
@@ -166,11 +167,12 @@ impl Backup {
 
     fn open(&mut self, host: &Host, extension: &str) -> Result<To, Failure> {
         if self.file.as_os_str() == "-" {
-            return match io::stdout().is_terminal() {
-                true => Err(Failure::Invalid(
+            return if io::stdout().is_terminal() {
+                Err(Failure::Invalid(
                     "cannot write a backup to a terminal: specify a file".to_owned(),
-                )),
-                false => Ok(To::Stream(Output::open(None)?)),
+                ))
+            } else {
+                Ok(To::Stream(Output::open(None)?))
             };
         }
         let magic = if self.encrypt_to.is_empty() {

@@ -291,13 +291,14 @@ async fn wait(
         if host.now() >= next_report {
             let silent = reply.members.iter().filter(|m| m.answers == Some(false));
             let silent: Vec<String> = silent.map(|m| format!("node {}", m.node)).collect();
-            match silent.is_empty() {
-                true => eprintln!("accepted; waiting for the members to catch up"),
-                false => eprintln!(
+            if silent.is_empty() {
+                eprintln!("accepted; waiting for the members to catch up");
+            } else {
+                eprintln!(
                     "accepted; waiting for enough members to respond. Unreachable: {}. To cancel a member's removal, \
                      run `engine cluster add` for it",
                     silent.join(", ")
-                ),
+                );
             }
             next_report = until;
         }

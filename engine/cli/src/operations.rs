@@ -88,9 +88,12 @@ fn with_synonyms(group: Command) -> Command {
         (false, true) => ("show", "get"),
         _ => return group,
     };
-    group.mut_subcommands(|verb| match verb.get_name() == known {
-        true => verb.alias(synonym),
-        false => verb,
+    group.mut_subcommands(|verb| {
+        if verb.get_name() == known {
+            verb.alias(synonym)
+        } else {
+            verb
+        }
     })
 }
 
@@ -242,9 +245,10 @@ impl Offered {
             .collect();
         // Positional arguments come first: path parameters, then the others in declaration order.
         let order = |argument: &Argument| {
-            let in_path = match self.path.names(&argument.member) {
-                true => self.path.template.find(&argument.member),
-                false => None,
+            let in_path = if self.path.names(&argument.member) {
+                self.path.template.find(&argument.member)
+            } else {
+                None
             };
             let mut flags = self.verb.flags.iter();
             let declared = flags.position(|(member, _)| *member == argument.member);
@@ -299,9 +303,10 @@ impl Argument {
         match (format, kind(item)) {
             _ if is_map(item) => {
                 let arg = arg.value_name("NAME=VALUE").action(ArgAction::Append);
-                match item["additionalProperties"] == json!({}) {
-                    true => arg.value_parser(any_pair),
-                    false => arg.value_parser(pair),
+                if item["additionalProperties"] == json!({}) {
+                    arg.value_parser(any_pair)
+                } else {
+                    arg.value_parser(pair)
                 }
             }
             _ if !choices.is_empty() => arg.value_parser(choices),
@@ -481,11 +486,14 @@ impl Given {
         for member in std::mem::take(&mut self.files) {
             let name = self.members[&member].as_str().unwrap_or_default();
             let read = contents(host, name.as_ref(), MAX_FILE_BYTES).await;
-            let read = read.and_then(|bytes| match bytes.is_empty() {
-                true => Err(format!(
-                    "{name} is empty or is a pipe; use `-` to read standard input"
-                )),
-                false => String::from_utf8(bytes).map_err(|_| format!("{name}: not valid UTF-8")),
+            let read = read.and_then(|bytes| {
+                if bytes.is_empty() {
+                    Err(format!(
+                        "{name} is empty or is a pipe; use `-` to read standard input"
+                    ))
+                } else {
+                    String::from_utf8(bytes).map_err(|_| format!("{name}: not valid UTF-8"))
+                }
             });
             let text = read.map_err(Failure::Invalid)?;
             self.members.insert(member, text.into());

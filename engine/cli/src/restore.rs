@@ -299,12 +299,13 @@ fn print_reset(reset: &Redated) {
 
 /// Quotes a word for the shell.
 fn quoted(word: &str) -> String {
-    match word
+    if word
         .chars()
         .all(|letter| letter.is_alphanumeric() || "/._-".contains(letter))
     {
-        true => word.to_owned(),
-        false => format!("'{}'", word.replace('\'', r"'\''")),
+        word.to_owned()
+    } else {
+        format!("'{}'", word.replace('\'', r"'\''"))
     }
 }
 

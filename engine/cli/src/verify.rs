@@ -56,13 +56,14 @@ impl Verify {
                 .iter()
                 .for_each(|problem| println!("{problem}"));
         }
-        match report.problems.is_empty() {
-            true => Ok(()),
-            false => Err(Failure::Incomplete(format!(
+        if report.problems.is_empty() {
+            Ok(())
+        } else {
+            Err(Failure::Incomplete(format!(
                 "{} is corrupt. A member of a healthy cluster repairs itself when it runs; for a single node, run \
                  `engine restore` with the latest backup",
                 self.data.display()
-            ))),
+            )))
         }
     }
 }

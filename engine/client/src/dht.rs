@@ -38,9 +38,10 @@ impl Client {
     /// # Errors
     /// [`ProblemKind::NotFound`](holdfast_api::ProblemKind::NotFound) if no DHT node has the item.
     pub async fn dht_get(&self, target: Id, salt: &[u8]) -> Result<DhtItemReply, ClientError> {
-        let query = match salt.is_empty() {
-            true => String::new(),
-            false => format!("?salt={}", percent_encode(salt)),
+        let query = if salt.is_empty() {
+            String::new()
+        } else {
+            format!("?salt={}", percent_encode(salt))
         };
         self.dht_read(format!("/items/{target}{query}")).await
     }

@@ -215,12 +215,13 @@ impl Known {
         let (end, file) = self.earliest_expiry().filter(|(end, _)| *end < soon)?;
         let verb = if end < now { "expired" } else { "expires" };
         let (port, at) = (self.source.port(), rfc3339(end));
-        Some(match expiry(&self.texts) == Some(end) {
-            true => format!("the certificate for {port} {verb} at {at}: replace its files"),
-            false => format!(
+        Some(if expiry(&self.texts) == Some(end) {
+            format!("the certificate for {port} {verb} at {at}: replace its files")
+        } else {
+            format!(
                 "a CA certificate for {port} in {} {verb} at {at}: replace it, or remove it if it is unused",
                 file.display()
-            ),
+            )
         })
     }
 }

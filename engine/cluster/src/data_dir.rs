@@ -120,9 +120,10 @@ impl Identity {
 
     /// Returns this identity with `recovery` as its last recovery.
     pub(crate) fn after(mut self, recovery: RecoveryId) -> Self {
-        self.recovery = match recovery.is_none() {
-            true => String::new(),
-            false => format!("{:016x}", recovery.0),
+        self.recovery = if recovery.is_none() {
+            String::new()
+        } else {
+            format!("{:016x}", recovery.0)
         };
         self
     }
@@ -591,12 +592,13 @@ pub(crate) fn check_parts(
     let directory = replica_of(data_dir);
     let needs_tables = check_files(disk, &directory, &identity.store_options())
         .map_err(|error| DataDirError::Replica { directory, error })?;
-    match needs_tables && !has_tables(disk, data_dir)? {
-        true => Err(DataDirError::PartLost {
+    if needs_tables && !has_tables(disk, data_dir)? {
+        Err(DataDirError::PartLost {
             folder: data_dir.to_owned(),
             part: TABLES,
-        }),
-        false => Ok(()),
+        })
+    } else {
+        Ok(())
     }
 }
 
@@ -606,12 +608,13 @@ fn ensure_unused(
     data_dir: &Path,
     identity: &Identity,
 ) -> Result<(), DataDirError> {
-    match identity.data_id() != 0 || has_tables(disk, data_dir)? {
-        true => Err(DataDirError::PartLost {
+    if identity.data_id() != 0 || has_tables(disk, data_dir)? {
+        Err(DataDirError::PartLost {
             folder: data_dir.to_owned(),
             part: "replica",
-        }),
-        false => Ok(()),
+        })
+    } else {
+        Ok(())
     }
 }
 
@@ -636,14 +639,15 @@ fn names_in(disk: &mut dyn Disk, path: PathBuf) -> Result<Vec<String>, DataDirEr
 /// Rejects a partially restored directory. A restore writes the identity last; without this check, a node would adopt
 /// the partial data as its own.
 fn reject_partial_restore(disk: &mut dyn Disk, data_dir: &Path) -> Result<(), DataDirError> {
-    match disk
+    if disk
         .list(data_dir)
         .is_ok_and(|names| names.iter().any(|name| name == RESTORING))
     {
-        true => Err(DataDirError::HalfRestored {
+        Err(DataDirError::HalfRestored {
             folder: data_dir.to_owned(),
-        }),
-        false => Ok(()),
+        })
+    } else {
+        Ok(())
     }
 }
 

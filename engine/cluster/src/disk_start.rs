@@ -73,9 +73,10 @@ impl DiskStart {
 
         self.handle_sender.send_replace(Some(Ok(replica.disk())));
         // Other corruption is repaired at the next start.
-        let advice = match starter.tolerates_failure {
-            true => format!(". {}", self.remedy(&starter)),
-            false => String::new(),
+        let advice = if starter.tolerates_failure {
+            format!(". {}", self.remedy(&starter))
+        } else {
+            String::new()
         };
         let (watched, handle_sender) = (replica.clone(), self.handle_sender.clone());
         starter.host.spawn("disk-group-failure", async move {
@@ -147,12 +148,13 @@ impl DiskStart {
 
     /// Returns advice for a corrupt file that no other member can supply.
     fn remedy(&self, starter: &Starter) -> String {
-        match is_sole_member(starter) {
-            true => format!(
+        if is_sole_member(starter) {
+            format!(
                 "{}. Otherwise run `engine restore` with the latest backup",
                 self.spec.remedy
-            ),
-            false => REBUILD_ADVICE.to_owned(),
+            )
+        } else {
+            REBUILD_ADVICE.to_owned()
         }
     }
 

@@ -61,15 +61,16 @@ impl GroupBootstrap {
             initial_members.push(*member);
         }
         let status = *first.disk().standing().borrow();
-        match initial_members.len() * 2 > members.len()
+        if initial_members.len() * 2 > members.len()
             && (status.is_upgraded || initial_members.len() == members.len())
         {
-            true => Ok(initial_members),
-            false => Err(format!(
+            Ok(initial_members)
+        } else {
+            Err(format!(
                 "only {} of {} members are reachable and run a version that supports it",
                 initial_members.len(),
                 members.len()
-            )),
+            ))
         }
     }
 }

@@ -169,9 +169,10 @@ fn reject_other_data_id(own: &Identity, responses: &[PeerResponse]) -> Result<()
         .filter(is_foreign)
         .map(|a| a.peer)
         .collect();
-    match others.is_empty() {
-        true => Ok(()),
-        false => Err(JoinError::OtherData { others }),
+    if others.is_empty() {
+        Ok(())
+    } else {
+        Err(JoinError::OtherData { others })
     }
 }
 
@@ -188,9 +189,10 @@ fn reject_separate_bootstrap(
             && response.info.has_leader
     };
     let others: Vec<u64> = responses.iter().filter(is_other).map(|a| a.peer).collect();
-    match others.is_empty() {
-        true => Ok(()),
-        false => Err(JoinError::BeganAnew { others }),
+    if others.is_empty() {
+        Ok(())
+    } else {
+        Err(JoinError::BeganAnew { others })
     }
 }
 
@@ -236,9 +238,10 @@ async fn adopt_lineage(
         return Ok(None);
     }
     let theirs = responses.iter().filter(|response| {
-        match response.lineage.initial_members == own.initial_members {
-            true => own.recovery.is_before(response.lineage.recovery),
-            false => response.info.has_leader,
+        if response.lineage.initial_members == own.initial_members {
+            own.recovery.is_before(response.lineage.recovery)
+        } else {
+            response.info.has_leader
         }
     });
     let theirs = theirs.map(|response| &response.lineage);
@@ -249,9 +252,10 @@ async fn adopt_lineage(
     let is_taken = host.blocking(move |disk| {
         let mut data_dir = DataDir::open(disk, &path, &identity)?;
         let is_empty = reach_in(disk, &data_dir).is_ok_and(|reach| reach.last_index == 0);
-        let result = match is_empty {
-            true => data_dir.join(disk, lineage),
-            false => Ok(()),
+        let result = if is_empty {
+            data_dir.join(disk, lineage)
+        } else {
+            Ok(())
         };
         data_dir.close(disk);
         result.map(|()| is_empty)
@@ -502,9 +506,10 @@ fn check(
         return Err(JoinError::StillThere { others: working });
     }
     let newer = others(&|response| is_older(response) && Some(response.info.last) > recovered);
-    match is_new && !newer.is_empty() {
-        true => Err(JoinError::NewerData { others: newer }),
-        false => Ok(false),
+    if is_new && !newer.is_empty() {
+        Err(JoinError::NewerData { others: newer })
+    } else {
+        Ok(false)
     }
 }
 

@@ -275,9 +275,10 @@ impl Maintenance {
         let (size, data) = (store.map(|store| store.size()), self.data.clone());
         let writing_for = self.replica.writing_for();
         // A hung disk may block this call too, and the alarm must still be reported.
-        let free_bytes = match writing_for < SLOW_WRITE {
-            true => self.host.blocking(move |disk| disk.free_bytes(&data)).await,
-            false => None,
+        let free_bytes = if writing_for < SLOW_WRITE {
+            self.host.blocking(move |disk| disk.free_bytes(&data)).await
+        } else {
+            None
         };
         let budget = &Budgets::of(&self.host).disk;
         if writing_for < SLOW_WRITE {

@@ -103,9 +103,12 @@ pub async fn before_start(host: &Host, config: &Config) -> Result<(), DataDirErr
                     .timeout(timeout, await_holders(host, config, &reason))
                     .await
                     .is_ok();
-            with_lock(host, config, move |disk, data| match can_refill {
-                true => move_away(disk, data, &reason),
-                false => Mark::clear(disk, &replica_of(data)),
+            with_lock(host, config, move |disk, data| {
+                if can_refill {
+                    move_away(disk, data, &reason)
+                } else {
+                    Mark::clear(disk, &replica_of(data))
+                }
             })
             .await
         }

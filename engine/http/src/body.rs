@@ -83,9 +83,10 @@ impl Reader<'_> {
         while let Some(chunk) = self.next(&mut body).await? {
             output.transferred.encoded += chunk.len() as u64;
             if output.transferred.encoded > self.limits.max_encoded {
-                return match is_prefix {
-                    true => Ok(output.finish(true, false)),
-                    false => Err(too_large),
+                return if is_prefix {
+                    Ok(output.finish(true, false))
+                } else {
+                    Err(too_large)
                 };
             }
             let pushed = decoder.push(&chunk, &mut |chunk| output.take(chunk));

@@ -204,11 +204,12 @@ impl Chain<'_> {
             cookies.clone()
         };
         let key = (self.method.to_string(), without_fragment.to_owned(), with);
-        match self.seen.insert(key) {
-            true => Ok(cookies),
-            false => Err(FetchError::RedirectLoop {
+        if self.seen.insert(key) {
+            Ok(cookies)
+        } else {
+            Err(FetchError::RedirectLoop {
                 url: Box::new(self.url.clone()),
-            }),
+            })
         }
     }
 

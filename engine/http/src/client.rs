@@ -177,9 +177,10 @@ impl Client {
                     config.limits.max_waiting,
                 )
                 .await?;
-            let reservation = match was_stale {
-                false => exchanger.pool.reserve(&origin, &politeness).await?,
-                true => exchanger.pool.reserve_new().await?,
+            let reservation = if was_stale {
+                exchanger.pool.reserve_new().await?
+            } else {
+                exchanger.pool.reserve(&origin, &politeness).await?
             };
             let mut slot = OriginSlot {
                 origin: &origin,

@@ -106,9 +106,10 @@ impl Decoder {
     /// Returns [`CodingError::Invalid`] if the encoded stream is incomplete. An empty body is accepted in any coding,
     /// because servers do send such bodies.
     pub fn finish(self) -> Result<(), CodingError> {
-        match self.is_empty {
-            true => Ok(()),
-            false => self.stages.iter().try_for_each(Stage::check_end),
+        if self.is_empty {
+            Ok(())
+        } else {
+            self.stages.iter().try_for_each(Stage::check_end)
         }
     }
 }
@@ -165,9 +166,10 @@ impl Stage {
             Stage::Brotli(stage) => (stage.is_complete, "br"),
             Stage::Zstd(stage) => (stage.is_complete(), "zstd"),
         };
-        match is_complete {
-            true => Ok(()),
-            false => Err(CodingError::cut(coding)),
+        if is_complete {
+            Ok(())
+        } else {
+            Err(CodingError::cut(coding))
         }
     }
 }

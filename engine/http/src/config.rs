@@ -258,9 +258,10 @@ impl ClientConfig {
         Ok(OwnHeaders {
             user_agent: header("user_agent", &self.user_agent)?,
             accept: header("accept", &self.accept)?,
-            accept_encoding: match self.accept_encoding.is_empty() {
-                true => None,
-                false => Some(header("accept_encoding", &self.accept_encoding)?),
+            accept_encoding: if self.accept_encoding.is_empty() {
+                None
+            } else {
+                Some(header("accept_encoding", &self.accept_encoding)?)
             },
         })
     }

@@ -113,9 +113,10 @@ impl CookieJar {
             .cookies
             .iter()
             .filter(|cookie| {
-                let is_host = match cookie.is_host_only {
-                    true => cookie.domain == host,
-                    false => is_within(url, &cookie.domain),
+                let is_host = if cookie.is_host_only {
+                    cookie.domain == host
+                } else {
+                    is_within(url, &cookie.domain)
                 };
                 is_host
                     && path_matches(url.path(), &cookie.path)
@@ -127,9 +128,12 @@ impl CookieJar {
         sent.sort_by_key(|cookie| (std::cmp::Reverse(cookie.path.len()), cookie.created));
         let pairs: Vec<String> = sent
             .iter()
-            .map(|cookie| match cookie.name.is_empty() {
-                true => cookie.value.clone(),
-                false => format!("{}={}", cookie.name, cookie.value),
+            .map(|cookie| {
+                if cookie.name.is_empty() {
+                    cookie.value.clone()
+                } else {
+                    format!("{}={}", cookie.name, cookie.value)
+                }
             })
             .collect();
         (!pairs.is_empty()).then(|| pairs.join("; "))

@@ -94,9 +94,10 @@ impl Exchanger {
             Ok(response) => response,
             Err(Unanswered::Unsent(error) | Unanswered::Sent(error)) => {
                 lease.distrust();
-                return Err(match may_repeat {
-                    true => Missed::Stale(error),
-                    false => Missed::Failed(error),
+                return Err(if may_repeat {
+                    Missed::Stale(error)
+                } else {
+                    Missed::Failed(error)
                 });
             }
         };
@@ -171,9 +172,10 @@ impl Exchanger {
             Ok(Err(mut failure)) => {
                 let is_unsent = failure.take_message().is_some();
                 let error = error::from_hyper(failure.error(), context);
-                Err(match is_unsent {
-                    true => Unanswered::Unsent(error),
-                    false => Unanswered::Sent(error),
+                Err(if is_unsent {
+                    Unanswered::Unsent(error)
+                } else {
+                    Unanswered::Sent(error)
                 })
             }
             Err(_) => Err(Unanswered::Sent(FetchError::Timeout {
@@ -196,9 +198,8 @@ impl Exchanger {
         };
         let authority = origin.authority();
         let host = HeaderValue::from_str(&authority).map_err(|error| invalid(error.into()))?;
-        let uri = match is_http2 {
-            false => Uri::from(path.clone()),
-            true => Uri::builder()
+        let uri = if is_http2 {
+            Uri::builder()
                 .scheme(match origin.scheme() {
                     Scheme::Http => "http",
                     Scheme::Https => "https",
@@ -206,7 +207,9 @@ impl Exchanger {
                 .authority(authority)
                 .path_and_query(path.clone())
                 .build()
-                .map_err(invalid)?,
+                .map_err(invalid)?
+        } else {
+            Uri::from(path.clone())
         };
         let mut request = http::Request::new(Full::new(call.body.clone()));
         *request.method_mut() = call.method.clone();

@@ -126,9 +126,10 @@ impl Deframer {
     /// # Errors
     /// Fails if the prefix shows that the message is compressed or exceeds the limit.
     pub fn message(&mut self) -> Result<Option<Bytes>, Status> {
-        let waiting: &mut dyn Buf = match self.chunk.is_empty() {
-            true => &mut self.joined,
-            false => &mut self.chunk,
+        let waiting: &mut dyn Buf = if self.chunk.is_empty() {
+            &mut self.joined
+        } else {
+            &mut self.chunk
         };
         let Some([flag, len @ ..]) = waiting.chunk().first_chunk::<PREFIX_BYTES>() else {
             return Ok(None);

@@ -98,15 +98,18 @@ fn evaluations(packages: Option<&Path>) -> Result<Vec<BenchRow>> {
         format!("medians of {ROUNDS} rounds, cycling through {USERS} users"),
     );
     let rows = names.iter().zip(ours.into_iter().zip(baselines));
-    let rows = rows.map(|(name, (ours, baseline))| match baseline.is_empty() {
-        true => plain_row(name, median(ours), unit, &note),
-        false => baseline_row(
-            name,
-            median(ours),
-            unit,
-            ("@openfeature/flagd-core 4.0.1", median(baseline)),
-            &note,
-        ),
+    let rows = rows.map(|(name, (ours, baseline))| {
+        if baseline.is_empty() {
+            plain_row(name, median(ours), unit, &note)
+        } else {
+            baseline_row(
+                name,
+                median(ours),
+                unit,
+                ("@openfeature/flagd-core 4.0.1", median(baseline)),
+                &note,
+            )
+        }
     });
     Ok(rows.collect())
 }

@@ -82,9 +82,10 @@ async fn exchange(
     }
     let collect = |_: &holdfast_http::Head| BodyPolicy::Collect { max: 64 << 20 };
     let response = client.send(&request, &collect).await?;
-    match response.head.status.is_success() {
-        true => Ok(response.body),
-        false => Err(String::from_utf8_lossy(&response.body).into_owned().into()),
+    if response.head.status.is_success() {
+        Ok(response.body)
+    } else {
+        Err(String::from_utf8_lossy(&response.body).into_owned().into())
     }
 }
 

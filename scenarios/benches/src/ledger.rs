@@ -67,9 +67,10 @@ pub fn rows() -> Result<Vec<BenchRow>> {
 
 /// Returns PostgreSQL's transfers per second with the same accounts and batches. PostgreSQL cannot run as root.
 fn postgres() -> Result<f64> {
-    let mut command = match rustix::process::geteuid().is_root() {
-        true => Command::new("runuser"),
-        false => Command::new("sh"),
+    let mut command = if rustix::process::geteuid().is_root() {
+        Command::new("runuser")
+    } else {
+        Command::new("sh")
     };
     if rustix::process::geteuid().is_root() {
         command.args(["-u", "postgres", "--", "sh"]);

@@ -194,9 +194,10 @@ pub fn dht() -> ExitCode {
 }
 
 fn print(rows: &[BenchRow], json: bool) -> measure::Result<()> {
-    let text = match json {
-        true => serde_json::to_string(rows)?,
-        false => table(rows),
+    let text = if json {
+        serde_json::to_string(rows)?
+    } else {
+        table(rows)
     };
     println!("{}", text.trim_end());
     Ok(())

@@ -82,9 +82,10 @@ async fn rates(host: &Host, data: std::path::PathBuf) -> Result<[f64; 5]> {
             requesters: REQUESTERS,
             bytes: RESPONSE_BYTES,
         };
-        let address = match is_bare {
-            true => case.serve(host).await?,
-            false => node.address(),
+        let address = if is_bare {
+            case.serve(host).await?
+        } else {
+            node.address()
         };
         let request = match ways.len() {
             GRPC => check(address)?,

@@ -70,11 +70,12 @@ fn timed(directory: &Path, arguments: &[&str]) -> Result<(f64, String)> {
         .current_dir(directory)
         .args(arguments)
         .output()?;
-    match output.status.success() {
-        true => Ok((
+    if output.status.success() {
+        Ok((
             began.elapsed().as_secs_f64(),
             String::from_utf8(output.stdout)?,
-        )),
-        false => Err(format!("{arguments:?}: {}", String::from_utf8_lossy(&output.stderr)).into()),
+        ))
+    } else {
+        Err(format!("{arguments:?}: {}", String::from_utf8_lossy(&output.stderr)).into())
     }
 }

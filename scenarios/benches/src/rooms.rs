@@ -77,9 +77,10 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     )?;
 
     let seconds = MEASURED.as_secs();
-    let location = match first == last {
-        true => "on the same core as the node",
-        false => "on a different core from the node",
+    let location = if first == last {
+        "on the same core as the node"
+    } else {
+        "on a different core from the node"
     };
     let note = format!(
         "{} clients in {ROOMS} rooms, each typing two characters per second for {seconds} s, {location}, using {:.1} s of \
@@ -144,9 +145,10 @@ fn move_to(core: &str) -> Result<()> {
         .stdout(Stdio::null())
         .status()
         .map_err(|error| format!("taskset: {error}"))?;
-    match moved.success() {
-        true => Ok(()),
-        false => Err(format!("cannot pin this process to core {core}").into()),
+    if moved.success() {
+        Ok(())
+    } else {
+        Err(format!("cannot pin this process to core {core}").into())
     }
 }
 

@@ -112,10 +112,11 @@ impl Checker {
                 let other = number as u32 - 1;
                 let kind = self.stage.chosen.members[other as usize];
                 let start = self.stage.start_of(other);
-                let peer = match kind.writes {
-                    true => self.stage.chosen.peer_address(other, start).to_string(),
+                let peer = if kind.writes {
+                    self.stage.chosen.peer_address(other, start).to_string()
+                } else {
                     // This member does not publish its address.
-                    false => Chosen::static_address(other),
+                    Chosen::static_address(other)
                 };
                 let client = kind.writes.then(|| provider(other).to_string());
                 if addresses.peer.as_ref() != Some(&peer) || addresses.client != client {
@@ -323,9 +324,10 @@ impl Checker {
                 }
                 let status = self.client.put(member, blob).await;
                 has_begun |= status.is_some();
-                let expected = match has_room {
-                    true => StatusCode::OK,
-                    false => StatusCode::CONFLICT,
+                let expected = if has_room {
+                    StatusCode::OK
+                } else {
+                    StatusCode::CONFLICT
                 };
                 if status != Some(expected) {
                     let message = format!(

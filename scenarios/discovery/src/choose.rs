@@ -169,9 +169,10 @@ pub(super) fn choose(plan: &FaultPlan) -> Chosen {
     Chosen {
         members,
         interval: Duration::from_nanos(rng.magnitude(20 * SECOND, 8 * MINUTE)),
-        late: match rng.chance(0.4) {
-            true => Duration::from_nanos(rng.magnitude(SECOND, plan.horizon_ns / 3)),
-            false => Duration::ZERO,
+        late: if rng.chance(0.4) {
+            Duration::from_nanos(rng.magnitude(SECOND, plan.horizon_ns / 3))
+        } else {
+            Duration::ZERO
         },
         discovery_timeout: Duration::from_nanos(rng.magnitude(20 * SECOND, 10 * MINUTE)),
         election_timeout: Duration::from_nanos(rng.magnitude(4 * SECOND, 20 * SECOND)),
@@ -184,9 +185,10 @@ pub(super) fn choose(plan: &FaultPlan) -> Chosen {
         lengths,
         chunk_bytes: rng.magnitude(4 << 10, 256 << 10),
         pause: (horizon / 60).max(Duration::from_secs(1)),
-        dishonest_providers: match has_outsiders {
-            true => rng.range(1, 3) as u32,
-            false => 0,
+        dishonest_providers: if has_outsiders {
+            rng.range(1, 3) as u32
+        } else {
+            0
         },
         replays: rng.chance(0.5),
         forges: rng.chance(0.4),
@@ -240,9 +242,10 @@ impl Chosen {
 
     /// Returns a member's peer address for the given start, counted from 1.
     pub(super) fn peer_address(&self, member: u32, start: u32) -> SocketAddr {
-        let slot = match self.members[member as usize].moves {
-            true => (start.max(1) - 1) % PORTS,
-            false => 0,
+        let slot = if self.members[member as usize].moves {
+            (start.max(1) - 1) % PORTS
+        } else {
+            0
         };
         SocketAddr::new(World::ip(member), PEER_PORT + slot as u16)
     }

@@ -156,9 +156,10 @@ impl DiskUsage {
                 continue;
             };
             usage.bytes += length;
-            match name.starts_with("/draft-") {
-                true => drop(usage.drafts.insert(name.to_owned())),
-                false => usage.blobs += 1,
+            if name.starts_with("/draft-") {
+                drop(usage.drafts.insert(name.to_owned()))
+            } else {
+                usage.blobs += 1;
             }
         }
         usage

@@ -264,9 +264,10 @@ pub(super) async fn forge(stage: Stage, host: Host, machine: u32) {
                     reply.item.sequence = Some(number);
                     reply.item.signature = Some(&own);
                     // Use either the cluster's key or the key that made the signature.
-                    reply.item.key = Some(match rng.chance(0.5) {
-                        true => &stage.item.key.0,
-                        false => forged.secret.public(),
+                    reply.item.key = Some(if rng.chance(0.5) {
+                        &stage.item.key.0
+                    } else {
+                        forged.secret.public()
                     });
                 }
             }

@@ -95,9 +95,10 @@ impl TestClient {
             20.. => self.put_slowly(member, blob).await,
             0..9 => {
                 let is_cut = self.stage.chosen.cuts_puts && self.rng.chance(0.25);
-                match is_cut && self.stage.world.now() < self.stage.world.horizon() {
-                    true => self.put_and_cut(member, blob).await,
-                    false => drop(self.put(member, blob).await),
+                if is_cut && self.stage.world.now() < self.stage.world.horizon() {
+                    self.put_and_cut(member, blob).await
+                } else {
+                    drop(self.put(member, blob).await)
                 }
             }
             9..13 => self.get(member, blob).await,
@@ -409,9 +410,10 @@ pub(super) async fn operate(stage: Stage, stops: Arc<Vec<Notify>>) {
     let mut steps = (world.steps(pause_ms)).until(world.horizon().saturating_sub(ATTEMPT));
     while let Some(mut rng) = steps.next().await {
         // Prefer members, since they may change address.
-        let among = match rng.chance(0.6) {
-            true => stage.chosen.count(),
-            false => plan.nodes,
+        let among = if rng.chance(0.6) {
+            stage.chosen.count()
+        } else {
+            plan.nodes
         };
         let node = rng.range(0, u64::from(among)) as u32;
         stops[node as usize].notify_waiters();

@@ -112,9 +112,10 @@ impl Guest {
                 return (only(range), may_read);
             }
         };
-        match self.client.rng.chance(0.5) {
-            true => (only(only(step)), is_allowed),
-            false => (only(step), is_allowed),
+        if self.client.rng.chance(0.5) {
+            (only(only(step)), is_allowed)
+        } else {
+            (only(step), is_allowed)
         }
     }
 

@@ -196,9 +196,10 @@ impl Client {
     }
 
     pub fn attempt(&self) -> Duration {
-        match self.world.now() < self.world.horizon() {
-            true => ATTEMPT,
-            false => LATE_ATTEMPT,
+        if self.world.now() < self.world.horizon() {
+            ATTEMPT
+        } else {
+            LATE_ATTEMPT
         }
     }
 

@@ -113,9 +113,10 @@ impl Scenario for EtcdFiles {
 }
 
 fn configure(plan: &FaultPlan, config: &mut NodeConfig, rng: &mut SeededRng) {
-    config.kv.memory_bytes = match rng.chance(0.1) {
-        true => 0,
-        false => rng.magnitude(4 << 10, 64 << 10),
+    config.kv.memory_bytes = if rng.chance(0.1) {
+        0
+    } else {
+        rng.magnitude(4 << 10, 64 << 10)
     };
     // With the lowest limits, a few calls suffice to write and merge several files.
     if plan.tight {

@@ -114,11 +114,12 @@ async fn agreed(client: &mut Client) -> Result<i64, String> {
     let (revision, _, compacted) = all[0];
     let is_same =
         |status: &(i64, Option<i64>, Option<i64>)| *status == (revision, Some(revision), compacted);
-    match compacted.is_some() && all.iter().all(is_same) {
-        true => Ok(revision),
-        false => Err(format!(
+    if compacted.is_some() && all.iter().all(is_same) {
+        Ok(revision)
+    } else {
+        Err(format!(
             "expected the same revision, read revision and compaction on all nodes, got {all:?}"
-        )),
+        ))
     }
 }
 

@@ -349,15 +349,16 @@ impl Watch {
             .iter()
             .map(|rate| rate.within(streams.now() - direction.since))
             .sum();
-        match direction.spread > budget {
-            true => Err((
+        if direction.spread > budget {
+            Err((
                 "traffic",
                 format!(
                     "forwarded {} queries from one link; the budget is {budget}",
                     direction.spread
                 ),
-            )),
-            false => Ok(()),
+            ))
+        } else {
+            Ok(())
         }
     }
 

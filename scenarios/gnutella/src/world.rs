@@ -220,12 +220,11 @@ impl World {
     #[inline]
     pub fn write(&mut self, end: End, bytes: &[u8]) {
         self.meter.wrote(self.streams.node(end), bytes);
-        let cut = match self.cuts_writes {
-            true => {
-                draw(self.seed, Domain::Segment, end.index() as u64, self.now()) as usize
-                    % bytes.len().max(1)
-            }
-            false => 0,
+        let cut = if self.cuts_writes {
+            draw(self.seed, Domain::Segment, end.index() as u64, self.now()) as usize
+                % bytes.len().max(1)
+        } else {
+            0
         };
         for chunk in [&bytes[..cut], &bytes[cut..]]
             .into_iter()

@@ -141,12 +141,13 @@ impl Drills<'_> {
                     (&member.address, member.matched) == (address, Some(0))
                         && (!has_checks || member.answers == Some(false))
                 });
-                match member.map(|member| member.role) == expected
+                if member.map(|member| member.role) == expected
                     && is_reported
                     && status.is_changing == expected.is_some()
                 {
-                    true => Ok(()),
-                    false => Err(format!("{member:?}, changing: {}", status.is_changing)),
+                    Ok(())
+                } else {
+                    Err(format!("{member:?}, changing: {}", status.is_changing))
                 }
             }
         };

@@ -96,9 +96,10 @@ async fn await_voters(drills: &Drills<'_>, client: &Client) -> Result<(), Violat
         let reply = client.cluster(&client.endpoints()[0]).await;
         let reply = reply.map_err(|error| error.to_string())?;
         let voters = reply.members.iter().filter(|member| member.role == "voter");
-        match !reply.changing && voters.count() == nodes {
-            true => Ok(()),
-            false => Err(format!("{reply:?}")),
+        if !reply.changing && voters.count() == nodes {
+            Ok(())
+        } else {
+            Err(format!("{reply:?}"))
         }
     };
     drills

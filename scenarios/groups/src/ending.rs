@@ -30,9 +30,10 @@ pub(super) async fn change_members(drills: &Drills<'_>) {
     }
     let chosen = rng.range(0, u64::from(plan.nodes)) as u32;
     let others: Vec<u32> = (0..plan.nodes).filter(|node| *node != chosen).collect();
-    let changed = match rng.chance(LOST) {
-        true => recover(world, host, chosen, &others).await,
-        false => replace(drills, chosen, &others).await,
+    let changed = if rng.chance(LOST) {
+        recover(world, host, chosen, &others).await
+    } else {
+        replace(drills, chosen, &others).await
     };
     if let Err(message) = changed {
         world.fail("liveness", message, Some(chosen));

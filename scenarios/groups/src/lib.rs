@@ -308,9 +308,10 @@ async fn write(world: World, host: Host, number: u32, handles: Handles) -> Writt
         let began = world.now();
         let proposal = host.timeout(ATTEMPT, replica.propose(None, put.encode()));
         let is_acknowledged = matches!(proposal.await, Ok(Ok((_, Applied::Applied(_)))));
-        let mark = match is_acknowledged {
-            true => "key-acknowledged",
-            false => "key-unknown",
+        let mark = if is_acknowledged {
+            "key-acknowledged"
+        } else {
+            "key-unknown"
         };
         world.mark(mark);
         world.log_call(began, || {

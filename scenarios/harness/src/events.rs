@@ -192,11 +192,12 @@ impl EventMenu {
                 let node = rng.range(0, plan.nodes.into()) as u32;
                 let mut action = draw(self, &mut rng, node);
                 if let Action::Corrupt { node, .. } = &mut action {
-                    *node = match self.has_cluster {
+                    *node = if self.has_cluster {
                         // Only a minority of the disks may be corrupted.
-                        true => *victim.get_or_insert(*node),
+                        *victim.get_or_insert(*node)
+                    } else {
                         // The first machines have the most data.
-                        false => rng.magnitude(1, u64::from(plan.nodes) + 1) as u32 - 1,
+                        rng.magnitude(1, u64::from(plan.nodes) + 1) as u32 - 1
                     }
                     .min(plan.nodes - 1);
                 }

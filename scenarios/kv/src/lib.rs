@@ -25,9 +25,10 @@ const FAULT_FREE_ONE_IN: u64 = 8;
 impl RaftKv {
     /// Returns the fault plan for a seed.
     pub fn plan(lane: Lane, seed: u64) -> FaultPlan {
-        match lane == Lane::Full && seed % FAULT_FREE_ONE_IN == FAULT_FREE_ONE_IN - 1 {
-            true => fault_free_plan(seed),
-            false => FaultPlan::draw(seed, &menu(lane)),
+        if lane == Lane::Full && seed % FAULT_FREE_ONE_IN == FAULT_FREE_ONE_IN - 1 {
+            fault_free_plan(seed)
+        } else {
+            FaultPlan::draw(seed, &menu(lane))
         }
     }
 }

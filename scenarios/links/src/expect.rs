@@ -38,12 +38,13 @@ pub(super) fn check(
     verdict_counts(verdicts, rows)?;
     once(rows)?;
     if job.status == Status::Failed {
-        return match question.was_cut && job.pages == 0 {
-            true => Ok(()),
-            false => Err((
+        return if question.was_cut && job.pages == 0 {
+            Ok(())
+        } else {
+            Err((
                 "job-completes",
                 format!("{:?}: {:?}", job.status, job.failure),
-            )),
+            ))
         };
     }
     complete(question, rows)?;
@@ -77,12 +78,11 @@ fn verdict_counts(verdicts: &BTreeMap<String, u64>, rows: &[LinkResult]) -> Resu
         let name = row.verdict.map_or("pending", |verdict| verdict.name());
         *actual.entry(name.to_owned()).or_default() += 1;
     }
-    match actual == *verdicts {
-        true => Ok(()),
-        false => {
-            let message = format!("the job reports {verdicts:?}; the results have {actual:?}");
-            Err(("right-counts", message))
-        }
+    if actual == *verdicts {
+        Ok(())
+    } else {
+        let message = format!("the job reports {verdicts:?}; the results have {actual:?}");
+        Err(("right-counts", message))
     }
 }
 

@@ -61,9 +61,10 @@ pub(super) struct JobSpec {
 /// from the earlier jobs must no longer apply.
 fn late(seed: u64, number: u32) -> u64 {
     let mut rng = SeededRng::new(seed, Domain::Workload, LATE + u64::from(number));
-    match number > 0 && rng.chance(0.4) {
-        true => rng.range(20_000 * MS, 60_000 * MS),
-        false => 0,
+    if number > 0 && rng.chance(0.4) {
+        rng.range(20_000 * MS, 60_000 * MS)
+    } else {
+        0
     }
 }
 
@@ -110,10 +111,11 @@ impl JobSpec {
         if rng.chance(0.5) {
             for _ in 0..rng.range(1, 4) {
                 let after = millis(rng.magnitude(100 * MS, 6_000 * MS));
-                let again = match rng.chance(0.4) {
+                let again = if rng.chance(0.4) {
                     // Long enough to detect requests that continue after the cancellation.
-                    true => rng.range(30_000 * MS, 60_000 * MS),
-                    false => rng.magnitude(50 * MS, 6_000 * MS),
+                    rng.range(30_000 * MS, 60_000 * MS)
+                } else {
+                    rng.magnitude(50 * MS, 6_000 * MS)
                 };
                 stops.push((after, millis(again)));
             }

@@ -242,13 +242,14 @@ async fn simulate(world: World, run: Run) -> u64 {
 /// largest do.
 fn outbox(seed: u64) -> OutboxBounds {
     let mut rng = SeededRng::new(seed, Domain::Workload, OUTBOX);
-    match rng.chance(0.4) {
-        true => OutboxBounds {
+    if rng.chance(0.4) {
+        OutboxBounds {
             rows: rng.magnitude(20, 400) as usize,
             rows_of_lane: rng.magnitude(2, 20) as usize,
             at_once: rng.magnitude(5, 50) as usize,
-        },
-        false => OutboxBounds::default(),
+        }
+    } else {
+        OutboxBounds::default()
     }
 }
 

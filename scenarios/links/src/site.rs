@@ -81,9 +81,10 @@ impl Sites {
             if !origin.exists() {
                 continue;
             }
-            let machine = match origin.listens() {
-                true => first + index as u32 % SERVING,
-                false => first + SERVING,
+            let machine = if origin.listens() {
+                first + index as u32 % SERVING
+            } else {
+                first + SERVING
             };
             let authority = origin.authority();
             let name = authority
@@ -145,13 +146,15 @@ impl Sites {
                 return;
             }
             let machine = nodes + rng.range(0, u64::from(SERVING)) as u32;
-            let some: Vec<u32> = match rng.chance(0.5) {
-                true => (0..nodes).collect(),
-                false => vec![rng.range(0, u64::from(nodes)) as u32],
+            let some: Vec<u32> = if rng.chance(0.5) {
+                (0..nodes).collect()
+            } else {
+                vec![rng.range(0, u64::from(nodes)) as u32]
             };
-            let (from_side, to_side) = match rng.chance(0.5) {
-                true => (some, vec![machine]),
-                false => (vec![machine], some),
+            let (from_side, to_side) = if rng.chance(0.5) {
+                (some, vec![machine])
+            } else {
+                (vec![machine], some)
             };
             let cut = Disturbance::OneWay {
                 from: from_side,

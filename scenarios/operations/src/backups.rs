@@ -272,17 +272,16 @@ async fn check(
         .map_err(|error| error.to_string())?;
     let (mut latest, mut missing) = (backup.called, Vec::new());
     for write in writes {
-        match is_there(&client, write)
+        if is_there(&client, write)
             .await
             .map_err(|error| error.to_string())?
         {
-            true => {
-                latest = latest.max(write.called);
-                if write.kind == Kind::Account {
-                    world.mark("ledger-restored");
-                }
+            latest = latest.max(write.called);
+            if write.kind == Kind::Account {
+                world.mark("ledger-restored");
             }
-            false => missing.push(write),
+        } else {
+            missing.push(write)
         }
     }
     let goes_on = client.ask::<Put>(&row("later")).await;

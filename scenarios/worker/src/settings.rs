@@ -119,9 +119,10 @@ pub fn choose(plan: &FaultPlan, mutant: Option<Mutant>) -> Chosen {
         mutant: mutant.and_then(Mutant::raft),
     };
     let snapshots = rng.chance(0.7);
-    let snapshot_entries = match snapshots {
-        true => rng.magnitude(20, 2_000),
-        false => 1_000_000,
+    let snapshot_entries = if snapshots {
+        rng.magnitude(20, 2_000)
+    } else {
+        1_000_000
     };
     // With small chunks and a small window, a transfer over a slow link would outlast the run.
     let snapshot_chunk_bytes = rng.magnitude(256, 10_000);
@@ -159,14 +160,16 @@ pub fn choose(plan: &FaultPlan, mutant: Option<Mutant>) -> Chosen {
         .bytes_per_second
         .is_none_or(|rate| rate >= WIDE_LINK);
     let mut rng = SeededRng::new(plan.seed, Domain::Workload, LENGTHS);
-    let chosen = match is_wide && rng.chance(LONG) {
-        true => with_long_values(chosen, &mut rng),
-        false => chosen,
+    let chosen = if is_wide && rng.chance(LONG) {
+        with_long_values(chosen, &mut rng)
+    } else {
+        chosen
     };
     let chosen = with_swarm_options(chosen, plan);
-    match plan.tight {
-        true => with_low_limits(chosen),
-        false => chosen,
+    if plan.tight {
+        with_low_limits(chosen)
+    } else {
+        chosen
     }
 }
 
@@ -223,13 +226,14 @@ fn with_low_limits(mut chosen: Chosen) -> Chosen {
 
 fn with_transactions(chosen: Chosen, seed: u64) -> Chosen {
     let mut rng = SeededRng::new(seed, Domain::Workload, TRANSACTIONS);
-    match rng.chance(TRANSACTING) {
-        true => Chosen {
+    if rng.chance(TRANSACTING) {
+        Chosen {
             transactions: true,
             watch_limit: rng.magnitude(2, WATCH_LIMIT as u64) as usize,
             ..chosen
-        },
-        false => chosen,
+        }
+    } else {
+        chosen
     }
 }
 

@@ -175,9 +175,12 @@ fn keep_quiet() {
     ONCE.call_once(|| {
         std::thread::spawn(watch);
         let before = panic::take_hook();
-        panic::set_hook(Box::new(move |info| match IS_QUIET.get() {
-            true => *HIDDEN.lock().unwrap_or_else(PoisonError::into_inner) = info.to_string(),
-            false => before(info),
+        panic::set_hook(Box::new(move |info| {
+            if IS_QUIET.get() {
+                *HIDDEN.lock().unwrap_or_else(PoisonError::into_inner) = info.to_string();
+            } else {
+                before(info)
+            }
         }));
     });
 }

@@ -103,11 +103,14 @@ impl<M: Serialize + DeserializeOwned + Debug + 'static> Node<M> {
         };
         let sent = self.socket.send_to(&bytes, addresses[0]).await;
         let length = bytes.len();
-        sent.unwrap_or_else(|error| match length > MAX_DATAGRAM_BYTES {
-            true => panic!(
-                "cannot send a message of {length} bytes: the maximum is {MAX_DATAGRAM_BYTES}"
-            ),
-            false => panic!("cannot send a message of {length} bytes: {error}"),
+        sent.unwrap_or_else(|error| {
+            if length > MAX_DATAGRAM_BYTES {
+                panic!(
+                    "cannot send a message of {length} bytes: the maximum is {MAX_DATAGRAM_BYTES}"
+                )
+            } else {
+                panic!("cannot send a message of {length} bytes: {error}")
+            }
         });
     }
 

@@ -246,12 +246,13 @@ impl Registers {
             None => Ok(()),
             Some(Due { from, kind, .. }) => {
                 let writes = matches!(kind, QueryKind::Put { .. } | QueryKind::Announce { .. });
-                match writes {
-                    true => broken(
+                if writes {
+                    broken(
                         "unanswered",
                         format!("node {from} got no response to {kind:?}"),
-                    ),
-                    false => Ok(()),
+                    )
+                } else {
+                    Ok(())
                 }
             }
         }
@@ -394,11 +395,12 @@ impl Registers {
         };
         if is_granted != (rejection != Some(ErrorCode::Protocol)) {
             let from = due.from;
-            let message = match is_granted {
-                true => format!("the valid token issued to node {from} for {of} was rejected"),
-                false => format!(
+            let message = if is_granted {
+                format!("the valid token issued to node {from} for {of} was rejected")
+            } else {
+                format!(
                     "node {from} has no such recent token for {of}, but the response was {rejection:?}"
-                ),
+                )
             };
             return broken("token", message);
         }
@@ -667,12 +669,13 @@ impl Registers {
         let expected = self.item(at, node, target);
         let item = core.items().get(at, target, None);
         let stored = item.as_ref().and_then(Version::of_item);
-        match stored == expected {
-            true => Ok(()),
-            false => broken(
+        if stored == expected {
+            Ok(())
+        } else {
+            broken(
                 "store-state",
                 format!("{target} is {stored:?}, expected {expected:?}"),
-            ),
+            )
         }
     }
 }

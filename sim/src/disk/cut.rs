@@ -67,9 +67,10 @@ impl fmt::Display for CutCounts {
         let words: Vec<String> = some
             .map(|(count, label)| format!("{count} {label}"))
             .collect();
-        match words.is_empty() {
-            true => f.write_str("the power cut loses no written data"),
-            false => write!(f, "the power cut loses unsynced data: {}", words.join(", ")),
+        if words.is_empty() {
+            f.write_str("the power cut loses no written data")
+        } else {
+            write!(f, "the power cut loses unsynced data: {}", words.join(", "))
         }
     }
 }
@@ -147,14 +148,16 @@ impl Cut {
         let mut rng = self.rng(Purpose::Noise, inode, sector);
         if lot < profile.tear {
             let bytes = rng.range(1, super::SECTOR as u64) as usize;
-            return match rng.chance(0.7) {
-                true => SectorFate::TornAfter(bytes),
-                false => SectorFate::TornBefore(bytes),
+            return if rng.chance(0.7) {
+                SectorFate::TornAfter(bytes)
+            } else {
+                SectorFate::TornBefore(bytes)
             };
         }
-        match profile.garbage > 0.0 {
-            true => SectorFate::Garbage(rng),
-            false => SectorFate::Lost,
+        if profile.garbage > 0.0 {
+            SectorFate::Garbage(rng)
+        } else {
+            SectorFate::Lost
         }
     }
 
@@ -171,9 +174,10 @@ impl Cut {
         if rng.chance(self.profile.keep_length) {
             return new;
         }
-        match rng.chance(0.5) {
-            true => durable,
-            false => rng.range(min, max + 1),
+        if rng.chance(0.5) {
+            durable
+        } else {
+            rng.range(min, max + 1)
         }
     }
 

@@ -242,9 +242,10 @@ impl File {
             // A full page is seldom rewritten, so both copies share it. The last page is not shared: the next append
             // would copy it, and only a few of its sectors are new.
             let complete = (page as usize) < full_pages && !self.deceived;
-            match complete || slot.cache.is_none() && slot.dirty == ALL {
-                true => slot.share(),
-                false => slot.write_through(slot.dirty),
+            if complete || slot.cache.is_none() && slot.dirty == ALL {
+                slot.share();
+            } else {
+                slot.write_through(slot.dirty);
             }
             slot.dirty = 0;
         }

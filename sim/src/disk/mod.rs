@@ -388,10 +388,13 @@ impl SimDisk {
     pub fn rot(&mut self, path: &Path, offset: u64, mask: u8) -> io::Result<()> {
         let Location { directory, name } = self.names.locate(path)?;
         match self.names.lookup(directory, name) {
-            Some(Entry::File(inode)) => match self.inode(inode).file.rot(offset, mask) {
-                true => Ok(()),
-                false => Err(ErrorKind::InvalidInput.into()),
-            },
+            Some(Entry::File(inode)) => {
+                if self.inode(inode).file.rot(offset, mask) {
+                    Ok(())
+                } else {
+                    Err(ErrorKind::InvalidInput.into())
+                }
+            }
             Some(Entry::Directory(_)) => Err(ErrorKind::IsADirectory.into()),
             None => Err(ErrorKind::NotFound.into()),
         }
@@ -641,9 +644,10 @@ impl Disk for SimDisk {
             return Err(self.storage_full());
         }
         let rate = self.profile.write_back;
-        let write_back = match self.unreliable && self.inode(inode).rng.chances.chance(rate) {
-            true => WriteBack::Happened,
-            false => WriteBack::Not,
+        let write_back = if self.unreliable && self.inode(inode).rng.chances.chance(rate) {
+            WriteBack::Happened
+        } else {
+            WriteBack::Not
         };
         self.unsettle(inode);
         let inode = self.inode(inode);
@@ -708,12 +712,11 @@ impl Disk for SimDisk {
         }
         let appears = (to.name.to_owned(), Some(moved));
         let vanishes = (from.name.to_owned(), None);
-        match from.directory == to.directory {
-            true => self.names.change(to.directory, vec![appears, vanishes]),
-            false => {
-                self.names.change(to.directory, vec![appears]);
-                self.names.change(from.directory, vec![vanishes]);
-            }
+        if from.directory == to.directory {
+            self.names.change(to.directory, vec![appears, vanishes]);
+        } else {
+            self.names.change(to.directory, vec![appears]);
+            self.names.change(from.directory, vec![vanishes]);
         }
         self.has_litter = true;
         Ok(())

@@ -203,9 +203,10 @@ impl Names {
             let pending = std::mem::take(&mut directory.pending);
             let persisted = cut.names(number as u32, pending.len());
             for (change, persisted) in pending.iter().zip(persisted) {
-                match persisted {
-                    true => apply(&mut directory.durable, change),
-                    false => counts.names_lost += 1,
+                if persisted {
+                    apply(&mut directory.durable, change)
+                } else {
+                    counts.names_lost += 1;
                 }
             }
             directory.cache = directory.durable.clone();

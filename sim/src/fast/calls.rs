@@ -28,9 +28,10 @@ impl<W: Workload> Cluster<W> {
     pub(super) fn gives_up_at(&self) -> u64 {
         let plan = &self.setup.plan;
         let usual = self.now + self.setup.clients.attempt_timeout;
-        match plan.has(SwarmOption::LongWaits) {
-            true => usual.max((self.now + LONG_WAIT_NS).min(plan.horizon_ns)),
-            false => usual,
+        if plan.has(SwarmOption::LongWaits) {
+            usual.max((self.now + LONG_WAIT_NS).min(plan.horizon_ns))
+        } else {
+            usual
         }
     }
 
@@ -39,9 +40,10 @@ impl<W: Workload> Cluster<W> {
         let (plan, period) = (&self.setup.plan, self.now / LULL_NS);
         let is_lull = plan.has(SwarmOption::LongWaits)
             && draw(plan.seed, Domain::Scenario, LULLS, period).is_multiple_of(3);
-        match is_lull {
-            true => ((period + 1) * LULL_NS).min(plan.horizon_ns).max(self.now),
-            false => self.now,
+        if is_lull {
+            ((period + 1) * LULL_NS).min(plan.horizon_ns).max(self.now)
+        } else {
+            self.now
         }
     }
 

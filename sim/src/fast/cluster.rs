@@ -451,9 +451,10 @@ impl<W: Workload> Cluster<W> {
         }
         match &state.state {
             ClientState::Idle => {
-                let call = match self.quiescing {
-                    true => self.closing_call(client),
-                    false => Some(self.draw_call(client)),
+                let call = if self.quiescing {
+                    self.closing_call(client)
+                } else {
+                    Some(self.draw_call(client))
                 };
                 let Some(call) = call else {
                     self.clients[client as usize].state = ClientState::Finished;

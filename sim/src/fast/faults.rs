@@ -225,13 +225,15 @@ impl<W: Workload> Cluster<W> {
             }
             // Term and vote are in one file and entries in another, so the window between the two writes is worth
             // waiting for.
-            let wait = match at_a_vote {
-                true => WAIT_FOR_VOTE_NS,
-                false => WAIT_FOR_OPERATION_NS,
+            let wait = if at_a_vote {
+                WAIT_FOR_VOTE_NS
+            } else {
+                WAIT_FOR_OPERATION_NS
             };
-            match at_a_vote {
-                true => machine.cut_at_vote = Some(left),
-                false => machine.disk.cut_after(left),
+            if at_a_vote {
+                machine.cut_at_vote = Some(left);
+            } else {
+                machine.disk.cut_after(left);
             }
             let latest = self.now + wait.min(half);
             self.heap.push(latest, Event::CutPower { node });

@@ -218,9 +218,10 @@ impl ProtocolMonitor {
             return;
         }
         let is_tie = pre && (Some(last_term), last_index) == own_last;
-        let wins_tie = match is_tie && raft.role() == Role::PreCandidate {
-            true => self.wins_tie(now, raft, from),
-            false => Some(false),
+        let wins_tie = if is_tie && raft.role() == Role::PreCandidate {
+            self.wins_tie(now, raft, from)
+        } else {
+            Some(false)
         };
         self.peers[from as usize].grantable += u32::from(is_up_to_date && wins_tie != Some(true));
         if (has_leader && !transfer) || !raft.configuration().members().contains(&from) {
@@ -234,9 +235,10 @@ impl ProtocolMonitor {
         self.step.term = Some(if pre { raft.term() } else { message.term });
         if !pre {
             self.step.vote = is_up_to_date.then_some(from);
-            self.step.timer = Some(match is_up_to_date || raft.role() == Role::Leader {
-                true => Timer::Reset,
-                false => Timer::Unchanged(raft.timeout()),
+            self.step.timer = Some(if is_up_to_date || raft.role() == Role::Leader {
+                Timer::Reset
+            } else {
+                Timer::Unchanged(raft.timeout())
             });
         }
     }
@@ -301,9 +303,12 @@ impl ProtocolMonitor {
         counts_itself: bool,
         counts: impl Fn(&Follower) -> bool,
     ) -> bool {
-        let is_counted = |id: &&NodeId| match **id == raft.id() {
-            true => counts_itself,
-            false => counts(&self.peers[**id as usize].follower),
+        let is_counted = |id: &&NodeId| {
+            if **id == raft.id() {
+                counts_itself
+            } else {
+                counts(&self.peers[**id as usize].follower)
+            }
         };
         let is_majority = |voters: &[NodeId]| {
             voters.is_empty() || voters.iter().filter(is_counted).count() * 2 > voters.len()

@@ -78,9 +78,12 @@ impl ReadModel {
 
     fn confirm(&mut self, raft: &Raft) {
         let started = self.rounds.len() as u64;
-        let round_of = |id: &NodeId| match *id == raft.id() {
-            true => started,
-            false => self.acknowledged[*id as usize].min(started),
+        let round_of = |id: &NodeId| {
+            if *id == raft.id() {
+                started
+            } else {
+                self.acknowledged[*id as usize].min(started)
+            }
         };
         let majority_round = |voters: &[NodeId]| {
             let has_majority = |round: &u64| {
@@ -175,9 +178,10 @@ impl ReadModel {
     }
 
     fn violation(&self, property: &'static str, problem: &str) -> Result<(), Violation> {
-        match self.is_exact {
-            true => Err(Violation::new(property, problem)),
-            false => Ok(()),
+        if self.is_exact {
+            Err(Violation::new(property, problem))
+        } else {
+            Ok(())
         }
     }
 }

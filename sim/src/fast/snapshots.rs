@@ -93,9 +93,10 @@ impl SnapshotModel {
                     return Some((from, index));
                 }
                 // Any other acknowledgement may mean that the follower has started again.
-                transfer.due = match is_progress && received < transfer.total {
-                    true => (received + self.window).min(transfer.total),
-                    false => 0,
+                transfer.due = if is_progress && received < transfer.total {
+                    (received + self.window).min(transfer.total)
+                } else {
+                    0
                 };
             }
             Message::Raft(_) => {}

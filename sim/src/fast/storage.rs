@@ -97,10 +97,13 @@ impl<W: Workload> Cluster<W> {
         let snapshot = recovered.snapshot.as_ref().map_or(0, |s| s.meta.index);
         let last = recovered.entries.last().map_or(snapshot, |e| e.index);
         let checked = recovered_vote(id, recovered.hard_state, machine.durable, &machine.votes)
-            .and_then(|()| match snapshot > machine.snapshot {
-                // The snapshot replaced a log that conflicted with it.
-                true => Ok(()),
-                false => recovered_log(id, last, machine.promised),
+            .and_then(|()| {
+                if snapshot > machine.snapshot {
+                    // The snapshot replaced a log that conflicted with it.
+                    Ok(())
+                } else {
+                    recovered_log(id, last, machine.promised)
+                }
             });
         machine.snapshot = snapshot;
         machine.promised = last;
@@ -465,17 +468,18 @@ impl<W: Workload> Cluster<W> {
         device.due = now + device.due.saturating_sub(now) / before * factor;
         device.generation += 1;
         let (at, generation) = (device.due, device.generation);
-        let event = match is_starting {
-            true => Event::Started {
+        let event = if is_starting {
+            Event::Started {
                 node,
                 incarnation,
                 generation,
-            },
-            false => Event::Synced {
+            }
+        } else {
+            Event::Synced {
                 node,
                 incarnation,
                 generation,
-            },
+            }
         };
         self.heap.push(at, event);
     }

@@ -71,12 +71,11 @@ impl<W: Workload> Cluster<W> {
                 envelope.target == Target::Group && command == Ok(GroupCommand::AllAble)
             })
         };
-        match self.is_old(node) && entries.iter().any(announces_support) {
-            true => {
-                let message = "membership changes were enabled while a member still runs version 1";
-                Err(Violation::new("upgrade", message).at(node))
-            }
-            false => Ok(()),
+        if self.is_old(node) && entries.iter().any(announces_support) {
+            let message = "membership changes were enabled while a member still runs version 1";
+            Err(Violation::new("upgrade", message).at(node))
+        } else {
+            Ok(())
         }
     }
 }

@@ -53,12 +53,11 @@ impl<W: Workload> Cluster<W> {
             return;
         }
         let state = &mut self.clients[client as usize];
-        match self.workload.is_command(&operation.call) {
-            true => state.has_written = true,
-            false => {
-                let consistency = self.workload.consistency(&operation.call);
-                state.has_read |= consistency == Consistency::Linearizable;
-            }
+        if self.workload.is_command(&operation.call) {
+            state.has_written = true;
+        } else {
+            let consistency = self.workload.consistency(&operation.call);
+            state.has_read |= consistency == Consistency::Linearizable;
         }
     }
 
@@ -75,11 +74,10 @@ impl<W: Workload> Cluster<W> {
         }
         let mut call = self.workload.call(client);
         for _ in 0..MAX_CLOSING_ATTEMPTS {
-            let is_owed = match self.workload.is_command(&call) {
-                true => !state.has_written,
-                false => {
-                    !state.has_read && self.workload.consistency(&call) == Consistency::Linearizable
-                }
+            let is_owed = if self.workload.is_command(&call) {
+                !state.has_written
+            } else {
+                !state.has_read && self.workload.consistency(&call) == Consistency::Linearizable
             };
             if is_owed {
                 break;
@@ -226,9 +224,10 @@ impl<W: Workload> Cluster<W> {
         let mut rng = SeededRng::new(seed, Domain::Scenario, ADMINISTRATOR + 1 + n);
         let nodes = u64::from(self.setup.plan.nodes);
         let (any, to) = (rng.range(0, nodes) as u32, rng.range(0, nodes) + 1);
-        let recipient = match rng.chance(0.7) {
-            true => self.leader().unwrap_or(any),
-            false => any,
+        let recipient = if rng.chance(0.7) {
+            self.leader().unwrap_or(any)
+        } else {
+            any
         };
         let now = self.now;
         let machine = &mut self.nodes[recipient as usize];

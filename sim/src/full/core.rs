@@ -142,9 +142,10 @@ impl SlowDisk {
     /// the fault ends proceeds at normal speed.
     fn done_at(self, from: u64, used_ns: u64) -> u64 {
         let done_slowly = self.until.saturating_sub(from) / self.factor;
-        match used_ns <= done_slowly {
-            true => from + used_ns * self.factor,
-            false => from.max(self.until) + used_ns - done_slowly,
+        if used_ns <= done_slowly {
+            from + used_ns * self.factor
+        } else {
+            from.max(self.until) + used_ns - done_slowly
         }
     }
 }
@@ -463,15 +464,17 @@ impl Core {
             restart_after: settings.restart_after,
             clients: settings.clients,
             events_left: settings.max_events,
-            marks: match settings.any_marks {
-                true => Marks::new(settings.marks).and_any(),
-                false => Marks::new(settings.marks),
+            marks: if settings.any_marks {
+                Marks::new(settings.marks).and_any()
+            } else {
+                Marks::new(settings.marks)
             },
             promises: BTreeMap::new(),
             describe: None,
-            trace: match settings.timeline {
-                true => Trace::with_timeline(plan.seed, Vec::new()),
-                false => Trace::new(plan.seed),
+            trace: if settings.timeline {
+                Trace::with_timeline(plan.seed, Vec::new())
+            } else {
+                Trace::new(plan.seed)
             },
             plan,
             counts: Counts::default(),

@@ -111,9 +111,10 @@ impl Future for SimSleep {
                 Deadline::World(at) => at,
                 Deadline::Node(deadline) => core.instant_of(this.gate.node, deadline),
             };
-            match core.poll_sleep(this.gate.node, at, &mut this.timer, cx) {
-                true => Poll::Ready(()),
-                false => Poll::Pending,
+            if core.poll_sleep(this.gate.node, at, &mut this.timer, cx) {
+                Poll::Ready(())
+            } else {
+                Poll::Pending
             }
         })
     }

@@ -82,9 +82,10 @@ impl Core {
 
     fn check_bindable(&self, node: u32, ip: IpAddr) -> io::Result<()> {
         let node = &self.nodes[node as usize];
-        match ip == node.ip || ip == node.ip6 || ip.is_unspecified() || ip.is_loopback() {
-            true => Ok(()),
-            false => Err(ErrorKind::AddrNotAvailable.into()),
+        if ip == node.ip || ip == node.ip6 || ip.is_unspecified() || ip.is_loopback() {
+            Ok(())
+        } else {
+            Err(ErrorKind::AddrNotAvailable.into())
         }
     }
 
@@ -234,9 +235,10 @@ impl Core {
         if bytes.len() > MAX_DATAGRAM_BYTES {
             return Err(ErrorKind::InvalidInput.into());
         }
-        let from = match bound.ip().is_unspecified() {
-            true => SocketAddr::new(self.source_ip(node, to.ip()), bound.port()),
-            false => bound,
+        let from = if bound.ip().is_unspecified() {
+            SocketAddr::new(self.source_ip(node, to.ip()), bound.port())
+        } else {
+            bound
         };
         let target = self.node_at(node, to.ip());
         self.send_parcel(

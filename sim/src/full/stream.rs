@@ -83,9 +83,10 @@ impl AsyncWrite for SimStream {
     }
 
     fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.gate.is_alive() {
-            true => Poll::Ready(Ok(())),
-            false => Poll::Pending,
+        if self.gate.is_alive() {
+            Poll::Ready(Ok(()))
+        } else {
+            Poll::Pending
         }
     }
 
@@ -110,9 +111,12 @@ impl RawStream for SimStream {
 impl Drop for SimStream {
     fn drop(&mut self) {
         let alive = self.gate.is_alive();
-        self.world.with(|core| match alive {
-            true => core.release_handle(self.key, self.end),
-            false => core.forget_handle(self.key, self.end),
+        self.world.with(|core| {
+            if alive {
+                core.release_handle(self.key, self.end)
+            } else {
+                core.forget_handle(self.key, self.end)
+            }
         });
     }
 }

@@ -227,11 +227,12 @@ pub(super) fn panic_text(payload: &(dyn Any + Send)) -> String {
         .map(|text| (*text).to_owned())
         .or_else(|| payload.downcast_ref::<String>().cloned())
         .unwrap_or_else(|| "panic without a message".to_owned());
-    let message = match message.contains("there is no reactor running") {
-        true => format!(
+    let message = if message.contains("there is no reactor running") {
+        format!(
             "{message}. Simulated programs have no Tokio runtime: use the `Host` for time, sockets and tasks, as in `host.sleep`"
-        ),
-        false => message,
+        )
+    } else {
+        message
     };
     match LAST_PANIC_AT.with(|last| last.borrow_mut().take()) {
         Some(at) => format!("{message} ({at})"),

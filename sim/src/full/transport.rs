@@ -133,9 +133,10 @@ impl Core {
             Presence::Open if !side.outstanding() && side.writer.is_none() => return,
             Presence::Open | Presence::Orphan => {}
         }
-        let last_progress = match side.outstanding() {
-            true => side.progress_at,
-            false => side.last_received_at,
+        let last_progress = if side.outstanding() {
+            side.progress_at
+        } else {
+            side.last_received_at
         };
         if side.retries == 0 && now < last_progress + INITIAL_RETRANSMIT_TIMEOUT {
             side.timer = true;
@@ -322,9 +323,10 @@ impl Core {
             side.retries = 0;
         }
         side.edge = side.edge.max(receipt.edge);
-        let writer = match side.edge > side.sent {
-            true => side.writer.take(),
-            false => None,
+        let writer = if side.edge > side.sent {
+            side.writer.take()
+        } else {
+            None
         };
         self.effects.wake(writer);
         if receipt.hole {

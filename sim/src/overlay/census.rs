@@ -82,9 +82,10 @@ fn gather(
     }
     let middle = entries.partition_point(|(id, _)| !id.bit(depth));
     let (zeros, ones) = entries.split_at(middle);
-    let (near, far) = match target.bit(depth) {
-        false => (zeros, ones),
-        true => (ones, zeros),
+    let (near, far) = if target.bit(depth) {
+        (ones, zeros)
+    } else {
+        (zeros, ones)
     };
     gather(near, target, depth + 1, count, besides, found);
     gather(far, target, depth + 1, count, besides, found);

@@ -35,20 +35,20 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
             }
             let middle = range.partition_point(|(id, _)| !id.bit(depth));
             let (zeros, ones) = range.split_at(middle);
-            let (near, far) = match peer.id.bit(depth) {
-                false => (zeros, ones),
-                true => (ones, zeros),
+            let (near, far) = if peer.id.bit(depth) {
+                (ones, zeros)
+            } else {
+                (zeros, ones)
             };
             let capacity = config.room(depth as usize);
             chosen.clear();
-            match far.len() <= capacity {
-                true => chosen.extend(0..far.len()),
-                false => {
-                    while chosen.len() < capacity {
-                        let index = rng.range(0, far.len() as u64) as usize;
-                        if !chosen.contains(&index) {
-                            chosen.push(index);
-                        }
+            if far.len() <= capacity {
+                chosen.extend(0..far.len());
+            } else {
+                while chosen.len() < capacity {
+                    let index = rng.range(0, far.len() as u64) as usize;
+                    if !chosen.contains(&index) {
+                        chosen.push(index);
                     }
                 }
             }

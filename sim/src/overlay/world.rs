@@ -266,9 +266,10 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         let mut chance = Chance::new(self.setup.seed, node, incarnation);
         let id = self.id_at(node, &mut chance);
         // Backdate the start by up to fifteen minutes, so that nodes created together are not synchronized.
-        let ago = match self.now == BEGIN {
-            true => below(rand::RngCore::next_u64(&mut chance), super::fill::SPREAD_NS),
-            false => 0,
+        let ago = if self.now == BEGIN {
+            below(rand::RngCore::next_u64(&mut chance), super::fill::SPREAD_NS)
+        } else {
+            0
         };
         let core = Node::new(id, self.setup.config.clone(), self.now - ago, &mut chance);
         let peer = &mut self.peers[node as usize];
@@ -392,9 +393,10 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
             return;
         }
         peer.is_mute = is_mute;
-        match is_mute {
-            true => self.count_out(node),
-            false => self.count_in(node),
+        if is_mute {
+            self.count_out(node)
+        } else {
+            self.count_in(node)
         }
     }
 

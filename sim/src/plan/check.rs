@@ -85,9 +85,10 @@ pub(super) fn require(
     field: impl Into<String>,
     problem: impl Into<String>,
 ) -> Result<(), FieldError> {
-    match holds {
-        true => Ok(()),
-        false => Err((field.into(), problem.into())),
+    if holds {
+        Ok(())
+    } else {
+        Err((field.into(), problem.into()))
     }
 }
 

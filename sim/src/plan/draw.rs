@@ -116,9 +116,10 @@ fn chance(rng: &mut SeededRng, low: f64, high: f64) -> f64 {
 fn swarm_rate(rng: &mut SeededRng, highest: f64) -> f64 {
     let millionths = (highest * 1e6) as u64;
     let on = rng.chance(0.5);
-    match on && millionths > 0 {
-        true => rng.magnitude(1_000.min(millionths), millionths) as f64 / 1e6,
-        false => 0.0,
+    if on && millionths > 0 {
+        rng.magnitude(1_000.min(millionths), millionths) as f64 / 1e6
+    } else {
+        0.0
     }
 }
 
@@ -130,16 +131,18 @@ fn network(rng: &mut SeededRng, menu: &Menu) -> NetworkProfile {
     NetworkProfile {
         delay_min_ns: mean - tail,
         delay_tail_ns: tail,
-        variation: match rng.chance(0.5) {
-            true => chance(rng, 1.0, 4.0),
-            false => 1.0,
+        variation: if rng.chance(0.5) {
+            chance(rng, 1.0, 4.0)
+        } else {
+            1.0
         },
         loss: swarm_rate(rng, menu.max_loss),
         duplication: swarm_rate(rng, menu.max_duplication),
         duplicate_within_ns: rng.magnitude(MS, menu.max_duplicate_ns.max(MS)),
-        order: match rng.chance(0.6) {
-            true => PacketOrder::Independent,
-            false => PacketOrder::Sent,
+        order: if rng.chance(0.6) {
+            PacketOrder::Independent
+        } else {
+            PacketOrder::Sent
         },
         bytes_per_second: rng
             .chance(0.15)
@@ -156,13 +159,15 @@ fn disk(rng: &mut SeededRng) -> DiskProfile {
         sync_min_ns: sync - tail,
         sync_tail_ns: tail,
         sector_ns: rng.magnitude(100, 5 * US),
-        short_io: match rng.chance(0.25) {
-            true => chance(rng, 0.001, 0.2),
-            false => 0.0,
+        short_io: if rng.chance(0.25) {
+            chance(rng, 0.001, 0.2)
+        } else {
+            0.0
         },
-        write_back: match rng.chance(0.5) {
-            true => chance(rng, 0.01, 0.5),
-            false => 0.0,
+        write_back: if rng.chance(0.5) {
+            chance(rng, 0.01, 0.5)
+        } else {
+            0.0
         },
         power_cut: power_cut(rng),
         ..DiskProfile::default()
@@ -232,10 +237,7 @@ fn clocks(rng: &mut SeededRng, menu: &Menu, bound: u32, nodes: u32) -> Vec<Clock
 /// Draws the number of nodes that are not initial members.
 fn draw_extra_nodes(rng: &mut SeededRng, menu: &Menu) -> u32 {
     let some = rng.range(1, 3) as u32;
-    match rng.chance(menu.spares) {
-        true => some,
-        false => 0,
-    }
+    if rng.chance(menu.spares) { some } else { 0 }
 }
 
 /// Draws a minority of nodes that stay faulty.
@@ -308,9 +310,10 @@ fn faults(
         let mut lot = rng.range(0, total);
         let (recipe, _) = recipes
             .iter()
-            .find(|(_, weight)| match lot < *weight {
-                true => true,
-                false => {
+            .find(|(_, weight)| {
+                if lot < *weight {
+                    true
+                } else {
                     lot -= weight;
                     false
                 }
@@ -318,9 +321,10 @@ fn faults(
             .expect("the drawn value is below the sum of weights");
         let end = episodes.add_episode(*recipe, at, &mut rng);
         // The next episode starts either right after this one starts, or after a gap.
-        at = match rng.chance(haste) {
-            true => at + rng.magnitude(menu.tempo_ns / 10 + 1, 4 * menu.tempo_ns + 1),
-            false => end.min(at + gap) + rng.exponential(gap),
+        at = if rng.chance(haste) {
+            at + rng.magnitude(menu.tempo_ns / 10 + 1, 4 * menu.tempo_ns + 1)
+        } else {
+            end.min(at + gap) + rng.exponential(gap)
         };
         number += 1;
     }

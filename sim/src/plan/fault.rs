@@ -457,9 +457,10 @@ impl TargetResolver {
         let free: Vec<u32> = (0..self.nodes)
             .filter(|node| Some(*node) != leader && !hit.contains(node))
             .collect();
-        match free.is_empty() {
-            true => (bits % u64::from(self.nodes)) as u32,
-            false => free[(bits % free.len() as u64) as usize],
+        if free.is_empty() {
+            (bits % u64::from(self.nodes)) as u32
+        } else {
+            free[(bits % free.len() as u64) as usize]
         }
     }
 }

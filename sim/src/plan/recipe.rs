@@ -174,9 +174,10 @@ impl<'a> Episodes<'a> {
         let mut side = self.side(rng);
         // Leave at least one node other than the bridge on the far side.
         side.truncate((self.nodes.max(3) - 2) as usize);
-        let bridge = match rng.chance(0.3) {
-            true => Target::Leader,
-            false => Target::Follower,
+        let bridge = if rng.chance(0.3) {
+            Target::Leader
+        } else {
+            Target::Follower
         };
         let until = at + rng.magnitude(1_000 * MS, 8_000 * MS);
         self.add(at, until, FaultKind::Bridge { side, bridge })
@@ -184,13 +185,15 @@ impl<'a> Episodes<'a> {
 
     fn one_way(&mut self, at: u64, rng: &mut SeededRng) -> u64 {
         let some = self.pick_node(rng);
-        let others = match rng.chance(0.6) {
-            true => vec![Target::All],
-            false => vec![Target::Follower],
+        let others = if rng.chance(0.6) {
+            vec![Target::All]
+        } else {
+            vec![Target::Follower]
         };
-        let (from, to) = match rng.chance(0.5) {
-            true => (some, others),
-            false => (others, some),
+        let (from, to) = if rng.chance(0.5) {
+            (some, others)
+        } else {
+            (others, some)
         };
         let until = at + rng.magnitude(500 * MS, 6_000 * MS);
         self.add(at, until, FaultKind::OneWay { from, to })
@@ -199,17 +202,19 @@ impl<'a> Episodes<'a> {
     fn depose(&mut self, at: u64, rng: &mut SeededRng) -> u64 {
         let tempo = self.menu.tempo_ns;
         let targets = vec![Target::Leader];
-        let cut = match rng.chance(0.3) {
-            true => FaultKind::Isolate { targets },
-            false => FaultKind::Partition { side: targets },
+        let cut = if rng.chance(0.3) {
+            FaultKind::Isolate { targets }
+        } else {
+            FaultKind::Partition { side: targets }
         };
         let healed = self.add(at, at + rng.magnitude(2 * tempo, 10 * tempo), cut);
         // Around the time at which the old leader rejoins.
         let strike = healed - tempo / 2 + rng.range(0, 2 * tempo);
         let targets = vec![Target::Leader];
-        match rng.chance(0.5) {
-            true => self.kill(strike, rng, targets),
-            false => self.power_cut(strike, rng, targets),
+        if rng.chance(0.5) {
+            self.kill(strike, rng, targets);
+        } else {
+            self.power_cut(strike, rng, targets);
         };
         healed.max(strike)
     }
@@ -226,9 +231,10 @@ impl<'a> Episodes<'a> {
             let targets = vec![Target::Leader];
             let strike = at + lonely;
             let back = strike + rng.magnitude(tempo / 4 + 1, 6 * tempo);
-            let kind = match rng.chance(0.5) {
-                true => FaultKind::Kill { targets },
-                false => FaultKind::PowerCut { targets },
+            let kind = if rng.chance(0.5) {
+                FaultKind::Kill { targets }
+            } else {
+                FaultKind::PowerCut { targets }
             };
             self.take_down(strike, back, 1, kind);
             at = strike + rng.magnitude(tempo / 4 + 1, 4 * tempo);
@@ -306,9 +312,10 @@ impl<'a> Episodes<'a> {
         for _ in 0..rng.range(2, 6) {
             let targets = vec![Target::Node(node)];
             let until = at + rng.magnitude(50 * MS, 1_000 * MS);
-            let kind = match rng.chance(0.5) {
-                true => FaultKind::Kill { targets },
-                false => FaultKind::PowerCut { targets },
+            let kind = if rng.chance(0.5) {
+                FaultKind::Kill { targets }
+            } else {
+                FaultKind::PowerCut { targets }
             };
             // Soon enough to hit a recovery that has just begun.
             at = self.take_down(at, until, 1, kind) + rng.magnitude(MS, 1_000 * MS);
@@ -326,9 +333,10 @@ impl<'a> Episodes<'a> {
         if rng.chance(0.5) {
             let count = nodes.len() as u32;
             nodes.sort_unstable();
-            let targets = match count == self.nodes {
-                true => vec![Target::All],
-                false => nodes.into_iter().map(Target::Node).collect(),
+            let targets = if count == self.nodes {
+                vec![Target::All]
+            } else {
+                nodes.into_iter().map(Target::Node).collect()
             };
             return self.take_down(at, together, count, FaultKind::PowerCut { targets });
         }
@@ -420,9 +428,10 @@ impl<'a> Episodes<'a> {
 
     /// Loses a node's disk. Often the leader, which holds the most data, is then killed while the node rejoins empty.
     fn lose_disk(&mut self, at: u64, rng: &mut SeededRng) -> u64 {
-        let targets = match rng.chance(0.7) {
-            true => vec![Target::Follower],
-            false => self.pick_node(rng),
+        let targets = if rng.chance(0.7) {
+            vec![Target::Follower]
+        } else {
+            self.pick_node(rng)
         };
         let loss = *rng.pick(&[Loss::Everything, Loss::Everything, Loss::Log, Loss::Vote]);
         let until = at + rng.magnitude(20 * MS, 2_000 * MS);

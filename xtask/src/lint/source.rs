@@ -162,9 +162,10 @@ fn is_beside_sources(file: &Path) -> bool {
 fn test_modules(file: &Path, source: &str) -> Vec<PathBuf> {
     let stem = file.file_stem().unwrap_or_default();
     let is_root = ["lib", "main", "mod"].iter().any(|name| stem == *name);
-    let directory = match is_root {
-        true => file.parent().unwrap_or(Path::new("")).to_path_buf(),
-        false => file.with_extension(""),
+    let directory = if is_root {
+        file.parent().unwrap_or(Path::new("")).to_path_buf()
+    } else {
+        file.with_extension("")
     };
     let tokens = tokens(source);
     let mut modules = Vec::new();

@@ -114,9 +114,10 @@ const MANY_SEEDS: u64 = 100;
 
 fn minutes(text: &str) -> Result<f64, String> {
     // A number without a unit is in minutes.
-    let minutes = match text.ends_with(|c: char| c.is_ascii_alphabetic()) {
-        true => Some(crate::chaos::time(text)?.as_secs_f64() / 60.0),
-        false => text.parse().ok(),
+    let minutes = if text.ends_with(|c: char| c.is_ascii_alphabetic()) {
+        Some(crate::chaos::time(text)?.as_secs_f64() / 60.0)
+    } else {
+        text.parse().ok()
     };
     let minutes = minutes.filter(|m| *m > 0.0 && *m <= 10_080.0);
     minutes.ok_or_else(|| "expected a number of minutes between 0 and 10080 (one week)".to_owned())

@@ -165,9 +165,10 @@ mod tests {
     impl KeyStore for Arc<Counted> {
         fn find(&self, id: KeyId) -> BoxFuture<'_, Result<Option<Arc<StoredKey>>, StoreError>> {
             self.lookups.fetch_add(1, Ordering::Relaxed);
-            let found = match *self.is_down.lock().expect("unpoisoned") {
-                true => Err(StoreError("down".into())),
-                false => Ok(self.keys.lock().expect("unpoisoned").get(&id).cloned()),
+            let found = if *self.is_down.lock().expect("unpoisoned") {
+                Err(StoreError("down".into()))
+            } else {
+                Ok(self.keys.lock().expect("unpoisoned").get(&id).cloned())
             };
             Box::pin(std::future::ready(found))
         }

@@ -558,9 +558,10 @@ fn elasticsearch_problem(response: &RawResponse) -> Option<Problem> {
 /// [`ClientError::Unknown`] when the body is not a `T`.
 pub fn decode<T: DeserializeOwned>(response: &RawResponse) -> Result<T, ClientError> {
     // A 204 response has no body.
-    let body = match response.body.is_empty() {
-        true => &b"null"[..],
-        false => &response.body[..],
+    let body = if response.body.is_empty() {
+        &b"null"[..]
+    } else {
+        &response.body[..]
     };
     serde_json::from_slice(body)
         .map_err(|error| ClientError::Unknown(format!("cannot decode the response: {error}")))

@@ -30,9 +30,10 @@ impl Client {
     ) -> Result<R, ClientError> {
         let (target, body) = typed::request(path, operation, members);
         let is_read = operation.effect == table::Effect::Read;
-        let effect = match is_read {
-            true => Effect::Read,
-            false => Effect::Command,
+        let effect = if is_read {
+            Effect::Read
+        } else {
+            Effect::Command
         };
         let mut call = Call::new(operation.method.clone(), target, effect);
         if let Some(body) = body {
@@ -40,9 +41,10 @@ impl Client {
             let json = (header::CONTENT_TYPE, "application/json".to_owned());
             call.headers.push(json);
         }
-        match is_read {
-            true => self.call(call).await,
-            false => decode(&self.once(call).await?),
+        if is_read {
+            self.call(call).await
+        } else {
+            decode(&self.once(call).await?)
         }
     }
 

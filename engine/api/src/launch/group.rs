@@ -151,9 +151,12 @@ impl StartContext {
         let directory = self.state_directory(spec);
         let open = tables_opener(&self.setup.host, spec, directory, cache_bytes, services);
         let open = move |disk: &mut dyn Disk, _| {
-            Ok(open(disk).map_err(|error| match error.is_corruption() {
-                true => io::Error::new(io::ErrorKind::InvalidData, error),
-                false => io::Error::other(error),
+            Ok(open(disk).map_err(|error| {
+                if error.is_corruption() {
+                    io::Error::new(io::ErrorKind::InvalidData, error)
+                } else {
+                    io::Error::other(error)
+                }
             })?)
         };
 

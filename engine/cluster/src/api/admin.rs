@@ -39,9 +39,10 @@ impl State {
             Err(_) if self.host.is_stopped("kv") => Kv::new(),
             store => store?,
         };
-        let digests = match wants_digest {
-            true => self.digests().await?,
-            false => BTreeMap::new(),
+        let digests = if wants_digest {
+            self.digests().await?
+        } else {
+            BTreeMap::new()
         };
         let data_id = self.replica.disk().standing().borrow().birth;
         let status = StatusReply {
@@ -191,9 +192,10 @@ impl State {
         // Built on first request, because building it takes longer than the rest of startup.
         let document = self.openapi_json.get_or_init(|| {
             let document = openapi::document(self.maintenance.catalog.services);
-            let document = match self.has_auth {
-                true => document,
-                false => openapi::open_to_all(document),
+            let document = if self.has_auth {
+                document
+            } else {
+                openapi::open_to_all(document)
             };
             serde_json::to_vec(&document)
                 .expect("the OpenAPI document serializes")

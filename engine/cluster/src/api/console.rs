@@ -49,9 +49,10 @@ pub const PATHS: &[Path] = &[
         operations: &[operation(|call| {
             let accepted = call.head.headers.get_all(header::ACCEPT).iter();
             let mut accepted = accepted.filter_map(|value| value.to_str().ok());
-            let response = match accepted.any(|kinds| kinds.contains("text/html")) {
-                true => file("text/html; charset=utf-8", PAGE),
-                false => file("application/json", INDEX),
+            let response = if accepted.any(|kinds| kinds.contains("text/html")) {
+                file("text/html; charset=utf-8", PAGE)
+            } else {
+                file("application/json", INDEX)
             };
             Box::pin(std::future::ready(Ok(response)))
         })],
@@ -64,9 +65,10 @@ pub const PATHS: &[Path] = &[
             let file_name = std::str::from_utf8(&file_name).unwrap_or_default();
             let response =
                 find_file(state(&call).maintenance.catalog.services, file_name).map(|text| {
-                    match file_name.ends_with(".css") {
-                        true => file("text/css", text),
-                        false => file("text/javascript", text),
+                    if file_name.ends_with(".css") {
+                        file("text/css", text)
+                    } else {
+                        file("text/javascript", text)
                     }
                 });
             let none = || Problem::new(ProblemKind::NotFound, "console file not found");

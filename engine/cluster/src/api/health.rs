@@ -144,9 +144,10 @@ impl Health for Readiness {
         request: Request<HealthCheckRequest>,
     ) -> Result<Response<HealthCheckResponse>, Status> {
         let service = request.into_inner().service;
-        match self.is_known(&service) {
-            true => Ok(Response::new(self.serving(&service).await)),
-            false => Err(Status::not_found("unknown service")),
+        if self.is_known(&service) {
+            Ok(Response::new(self.serving(&service).await))
+        } else {
+            Err(Status::not_found("unknown service"))
         }
     }
 
@@ -165,11 +166,12 @@ impl Health for Readiness {
             let mut last = None;
             loop {
                 let is_last = *closing.borrow_and_update();
-                let now = match is_known {
-                    true => own.serving(&service).await,
-                    false => HealthCheckResponse {
+                let now = if is_known {
+                    own.serving(&service).await
+                } else {
+                    HealthCheckResponse {
                         status: ServingStatus::ServiceUnknown.into(),
-                    },
+                    }
                 };
                 if last != Some(now.status) {
                     last = Some(now.status);

@@ -181,9 +181,10 @@ impl Out<'_> {
         let mut chunks = keys.snapshot_chunks();
         loop {
             let chunk;
-            (chunk, chunks) = match keys.has_files() {
-                true => self.host.blocking(move |_| (chunks.next(), chunks)).await,
-                false => (chunks.next(), chunks),
+            (chunk, chunks) = if keys.has_files() {
+                self.host.blocking(move |_| (chunks.next(), chunks)).await
+            } else {
+                (chunks.next(), chunks)
             };
             match chunk {
                 Some(chunk) => self.send_bytes(chunk.into()).await?,
@@ -205,9 +206,10 @@ impl Out<'_> {
             }
         }
         // Checking afterwards also covers corruption that occurs during a slow transfer.
-        match self.host.blocking(move |disk| file.is_whole(disk)).await {
-            true => Ok(()),
-            false => Err(io::Error::other(format!("a file of {name} is corrupt"))),
+        if self.host.blocking(move |disk| file.is_whole(disk)).await {
+            Ok(())
+        } else {
+            Err(io::Error::other(format!("a file of {name} is corrupt")))
         }
     }
 

@@ -157,9 +157,10 @@ fn ensure_unused(disk: &mut dyn Disk, data_dir: &Path) -> Result<(), BackupError
     let has = |expected: &str| names.iter().any(|name| name == expected);
     let is_idle =
         |name: &String| ["lost+found", "lock"].contains(&&name[..]) || name.starts_with(RESTORING);
-    match names.iter().all(is_idle) || has(RESTORING) && !has("identity") {
-        true => Ok(()),
-        false => Err(BackupError::NotEmpty(data_dir.to_owned())),
+    if names.iter().all(is_idle) || has(RESTORING) && !has("identity") {
+        Ok(())
+    } else {
+        Err(BackupError::NotEmpty(data_dir.to_owned()))
     }
 }
 
@@ -494,9 +495,10 @@ impl Reader<'_> {
             written.extend_from_slice(&self.buffer[before..read]);
             at += read as u64;
         }
-        match hash.finalize()[..] == written[..] {
-            true => Ok(()),
-            false => Err(self.decoder.corrupt("the trailing SHA-256 does not match")),
+        if hash.finalize()[..] == written[..] {
+            Ok(())
+        } else {
+            Err(self.decoder.corrupt("the trailing SHA-256 does not match"))
         }
     }
 

@@ -64,9 +64,10 @@ impl FromStr for KeyId {
 
     fn from_str(text: &str) -> Result<KeyId, MalformedId> {
         let letters = text.as_bytes().try_into().map_err(|_| MalformedId)?;
-        match text.bytes().all(|letter| ALPHABET.contains(&letter)) {
-            true => Ok(KeyId(letters)),
-            false => Err(MalformedId),
+        if text.bytes().all(|letter| ALPHABET.contains(&letter)) {
+            Ok(KeyId(letters))
+        } else {
+            Err(MalformedId)
         }
     }
 }

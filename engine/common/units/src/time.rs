@@ -98,9 +98,10 @@ pub mod instant {
 
     /// Serializes a time.
     pub fn serialize<S: Serializer>(nanos: &u64, ser: S) -> Result<S::Ok, S::Error> {
-        match ser.is_human_readable() {
-            true => ser.collect_str(&Rfc3339(*nanos)),
-            false => nanos.serialize(ser),
+        if ser.is_human_readable() {
+            ser.collect_str(&Rfc3339(*nanos))
+        } else {
+            nanos.serialize(ser)
         }
     }
 

@@ -48,10 +48,7 @@ pub fn whole(text: &str) -> Result<String, String> {
             "file `{text}` not found; if it is a site, write https://{text}"
         ));
     }
-    let scheme = match is_plain(host) {
-        true => "http",
-        false => "https",
-    };
+    let scheme = if is_plain(host) { "http" } else { "https" };
     Ok(format!("{scheme}://{text}"))
 }
 

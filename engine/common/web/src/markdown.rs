@@ -165,16 +165,17 @@ fn boxes_as_list_items(markdown: &str) -> String {
     let mut text = String::with_capacity(markdown.len());
     for line in markdown.split_inclusive('\n') {
         let (indent, rest) = line.split_at(line.len() - line.trim_start().len());
-        match ["!!! ", "??? ", "???+ ", "=== \""]
+        if ["!!! ", "??? ", "???+ ", "=== \""]
             .iter()
             .any(|marker| rest.starts_with(marker))
         {
-            true => text.extend([
+            text.extend([
                 indent,
                 "-   ",
                 &rest[4..].replacen(' ', "+", usize::from(rest.starts_with("???+"))),
-            ]),
-            false => text.push_str(line),
+            ])
+        } else {
+            text.push_str(line)
         }
     }
     text

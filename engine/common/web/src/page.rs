@@ -114,9 +114,10 @@ fn read_into(
         return markdown::parse(&text, document, options);
     }
     let is_xml = media == "application/xhtml+xml";
-    let decoded = match is_xml {
-        true => charset::decode_xml(bytes, content_type),
-        false => charset::decode_html(bytes, content_type),
+    let decoded = if is_xml {
+        charset::decode_xml(bytes, content_type)
+    } else {
+        charset::decode_html(bytes, content_type)
     };
     let syntax = Syntax {
         is_xml,

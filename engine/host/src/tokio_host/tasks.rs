@@ -69,9 +69,10 @@ impl Tasks for TokioTasks {
     }
 
     fn compute(&self, work: &mut dyn FnMut()) {
-        match can_block_in_place() {
-            true => tokio::task::block_in_place(work),
-            false => work(),
+        if can_block_in_place() {
+            tokio::task::block_in_place(work)
+        } else {
+            work()
         }
     }
 }

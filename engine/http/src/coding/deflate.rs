@@ -189,9 +189,10 @@ fn header_end(bytes: &[u8]) -> Header {
     if flags & FLAG_HEADER_CRC != 0 {
         at += 2;
     }
-    match bytes.len() >= at {
-        true => Header::Complete,
-        false => Header::Incomplete,
+    if bytes.len() >= at {
+        Header::Complete
+    } else {
+        Header::Incomplete
     }
 }
 
@@ -246,9 +247,10 @@ impl Deflate {
         let inflater = self.inflater.as_mut().expect("made before the first byte");
         let inflated = inflate(inflater, "deflate", input, sink)?;
         self.is_complete = inflated.is_end;
-        Ok(match inflated.is_stopped {
-            true => ControlFlow::Break(()),
-            false => ControlFlow::Continue(()),
+        Ok(if inflated.is_stopped {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
         })
     }
 }

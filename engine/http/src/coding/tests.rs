@@ -27,9 +27,10 @@ fn decode(
         let flow = decoder.push(chunk, &mut |chunk| {
             assert!(chunk.len() <= CHUNK_BYTES.max(step));
             out.extend_from_slice(chunk);
-            match out.len() > limit {
-                true => ControlFlow::Break(()),
-                false => ControlFlow::Continue(()),
+            if out.len() > limit {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
             }
         })?;
         if flow.is_break() {

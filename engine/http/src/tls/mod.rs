@@ -218,12 +218,11 @@ pub fn all_valid_until(text: &str) -> Option<String> {
 fn private_key(text: &str) -> Result<PrivateKeyDer<'static>, TlsError> {
     PrivateKeyDer::from_pem_slice(text.as_bytes()).map_err(|error| TlsError::Pem {
         what: PRIVATE_KEY,
-        detail: match text.contains("ENCRYPTED") {
-            true => {
-                "it is protected by a passphrase; `openssl pkey -in FILE` prints it without one"
-                    .to_owned()
-            }
-            false => error.to_string(),
+        detail: if text.contains("ENCRYPTED") {
+            "it is protected by a passphrase; `openssl pkey -in FILE` prints it without one"
+                .to_owned()
+        } else {
+            error.to_string()
         },
     })
 }
@@ -244,12 +243,13 @@ fn certificates(what: &'static str, text: &str) -> Result<Vec<CertificateDer<'st
         what,
         detail: error.to_string(),
     })?;
-    match found.is_empty() {
-        true => Err(TlsError::Pem {
+    if found.is_empty() {
+        Err(TlsError::Pem {
             what,
             detail: "it contains no certificate".to_owned(),
-        }),
-        false => Ok(found),
+        })
+    } else {
+        Ok(found)
     }
 }
 

@@ -248,11 +248,10 @@ impl Trust {
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
         let algorithms = &self.algorithms;
-        match self.is_raw() {
-            true => {
-                verify_tls13_signature_with_raw_key(message, &own[..].into(), signed, algorithms)
-            }
-            false => verify_tls13_signature(message, own, signed, algorithms),
+        if self.is_raw() {
+            verify_tls13_signature_with_raw_key(message, &own[..].into(), signed, algorithms)
+        } else {
+            verify_tls13_signature(message, own, signed, algorithms)
         }
     }
 }

@@ -56,9 +56,10 @@ pub enum TlsReason {
 }
 
 fn or_nobody(names: &[String]) -> String {
-    match names.is_empty() {
-        true => "no names".to_owned(),
-        false => names.join(", "),
+    if names.is_empty() {
+        "no names".to_owned()
+    } else {
+        names.join(", ")
     }
 }
 

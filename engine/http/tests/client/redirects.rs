@@ -248,12 +248,13 @@ struct Robots(Mutex<Vec<String>>);
 impl Gate for Robots {
     fn admit<'a>(&'a self, hop: &'a Url) -> BoxFuture<'a, Result<(), GateError>> {
         self.0.lock().expect("no panic").push(hop.path().to_owned());
-        let admitted = match hop.path().starts_with("/private") {
-            true => Err(GateError {
+        let admitted = if hop.path().starts_with("/private") {
+            Err(GateError {
                 name: "robots",
                 detail: "robots.txt says so".into(),
-            }),
-            false => Ok(()),
+            })
+        } else {
+            Ok(())
         };
         Box::pin(std::future::ready(admitted))
     }

@@ -260,21 +260,18 @@ where
     });
     let io = HostIo::new(&host, stream, Bytes::new(), LIMIT);
     let timer = HostTimer::new(&host);
-    let _ = match is_http2 {
-        false => {
-            http1::Builder::new()
-                .timer(timer)
-                .max_buf_size(1 << 20)
-                .serve_connection(io, service)
-                .await
-        }
-        true => {
-            http2::Builder::new(HostExecutor(host))
-                .timer(timer)
-                .max_header_list_size(1 << 20)
-                .serve_connection(io, service)
-                .await
-        }
+    let _ = if is_http2 {
+        http2::Builder::new(HostExecutor(host))
+            .timer(timer)
+            .max_header_list_size(1 << 20)
+            .serve_connection(io, service)
+            .await
+    } else {
+        http1::Builder::new()
+            .timer(timer)
+            .max_buf_size(1 << 20)
+            .serve_connection(io, service)
+            .await
     };
 }
 

@@ -53,11 +53,12 @@ type Result<T = ()> = std::result::Result<T, Fault>;
 
 /// Fails unless a service returned the expected value.
 fn expect<T: PartialEq + std::fmt::Debug>(label: &str, actual: T, expected: T) -> Result {
-    match actual == expected {
-        true => Ok(()),
-        false => Err(Fault::Wrong(format!(
+    if actual == expected {
+        Ok(())
+    } else {
+        Err(Fault::Wrong(format!(
             "{label}: {actual:?}, not {expected:?}"
-        ))),
+        )))
     }
 }
 

@@ -165,14 +165,15 @@ fn read_file(path: &str) -> Result<String, String> {
 /// Rejects a data directory written by etcd itself.
 fn reject_native_etcd_data(data_dir: &Path) -> Result<(), String> {
     let parts = ["member/snap", "member/wal"];
-    match parts.iter().any(|part| exists(&data_dir.join(part))) {
-        false => Ok(()),
-        true => Err(format!(
+    if parts.iter().any(|part| exists(&data_dir.join(part))) {
+        Err(format!(
             "{} is a native etcd data directory, which Holdfast cannot read. Nothing was changed. To migrate the keys, \
              start this member with another --data-dir and other ports while etcd runs, and run \
              `engine kv migrate ETCD_URL --endpoint HOST:PORT`",
             data_dir.display()
-        )),
+        ))
+    } else {
+        Ok(())
     }
 }
 
@@ -207,9 +208,10 @@ impl Launch for Launcher {
 
     async fn prepare(&self, host: &Host, config: &EngineConfig) -> Result<(), String> {
         auto_tls::write_files(host, &self.flags, config)?;
-        match self.is_joining && remembered(host, config).await?.is_none() {
-            true => members::wait_for_cluster(host, config).await,
-            false => Ok(()),
+        if self.is_joining && remembered(host, config).await?.is_none() {
+            members::wait_for_cluster(host, config).await
+        } else {
+            Ok(())
         }
     }
 

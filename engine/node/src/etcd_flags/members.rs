@@ -117,9 +117,10 @@ fn advertised(flags: &Flags) -> Result<Option<Url>, String> {
 /// Returns the address of a member that advertises none.
 fn listened(config: &EngineConfig) -> String {
     let socket = config.node.peer_listen;
-    match socket.ip().is_unspecified() || socket.ip() == std::net::Ipv4Addr::LOCALHOST {
-        true => format!("localhost:{}", socket.port()),
-        false => socket.to_string(),
+    if socket.ip().is_unspecified() || socket.ip() == std::net::Ipv4Addr::LOCALHOST {
+        format!("localhost:{}", socket.port())
+    } else {
+        socket.to_string()
     }
 }
 

@@ -121,9 +121,10 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
         if last_wins {
             siblings.values.clear();
         }
-        match siblings.clock <= *context || !no_dots {
-            true => siblings.put(dot, context, value),
-            false => siblings.put(dot, &Clock::default(), value),
+        if siblings.clock <= *context || !no_dots {
+            siblings.put(dot, context, value);
+        } else {
+            siblings.put(dot, &Clock::default(), value);
         }
         if planted!(self.mutant, Pruned) {
             self.prune();

@@ -192,9 +192,10 @@ pub(crate) const MAX_EXACT: f64 = 9_007_199_254_740_991.0;
 fn number_to_json(number: f64) -> Value {
     let is_whole = number.fract() == 0.0 && number.abs() <= MAX_EXACT;
     let is_minus_zero = number == 0.0 && number.is_sign_negative();
-    let plain = match is_whole && !is_minus_zero {
-        true => Some(Number::from(number as i64)),
-        false => Number::from_f64(number).filter(|_| !is_minus_zero),
+    let plain = if is_whole && !is_minus_zero {
+        Some(Number::from(number as i64))
+    } else {
+        Number::from_f64(number).filter(|_| !is_minus_zero)
     };
     match plain {
         Some(number) => Value::Number(number),

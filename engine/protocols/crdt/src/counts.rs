@@ -169,9 +169,10 @@ impl Counts {
         let (is_leaf, parent, total) = (full.is_leaf, full.parent, right.total());
         let new = self.nodes.len() as u32;
         for child in &right.children[..right.width()] {
-            match is_leaf {
-                true => moved(*child, new),
-                false => self.nodes[*child as usize].parent = new,
+            if is_leaf {
+                moved(*child, new)
+            } else {
+                self.nodes[*child as usize].parent = new;
             }
         }
         self.nodes.push(right);
@@ -193,9 +194,10 @@ impl Counts {
         let parent = self.put(parent, behind, new, total, moved);
         self.nodes[new as usize].parent = parent;
         self.propagate(parent, total);
-        let (node, index) = match index > keep || keep == WIDTH {
-            true => (new, index - keep),
-            false => (node, index),
+        let (node, index) = if index > keep || keep == WIDTH {
+            (new, index - keep)
+        } else {
+            (node, index)
         };
         self.nodes[node as usize].insert(index, child, count);
         node
@@ -220,9 +222,10 @@ impl Counts {
                 position -= node.counts[index];
                 index += 1;
             }
-            match node.is_leaf {
-                true => return Some((node.children[index], position)),
-                false => node = &self.nodes[node.children[index] as usize],
+            if node.is_leaf {
+                return Some((node.children[index], position));
+            } else {
+                node = &self.nodes[node.children[index] as usize];
             }
         }
     }

@@ -146,9 +146,10 @@ impl Document {
     /// Returns the index of a client in `clients`.
     pub(crate) fn number(&self, client: u64) -> Option<u32> {
         let recent = self.clients.get(self.recent as usize);
-        match recent.is_some_and(|recent| recent.id == client) {
-            true => Some(self.recent),
-            false => self.numbers.get(&client).copied(),
+        if recent.is_some_and(|recent| recent.id == client) {
+            Some(self.recent)
+        } else {
+            self.numbers.get(&client).copied()
         }
     }
 

@@ -420,9 +420,10 @@ impl Edit<'_> {
         let owner = self.owner(target)?;
         let list = self.document.list(owner, None);
         let length = self.document.lists[list as usize].length;
-        match position.checked_add(units).is_some_and(|end| end <= length) {
-            true => Ok(list),
-            false => Err(EditError::TooFar { length }),
+        if position.checked_add(units).is_some_and(|end| end <= length) {
+            Ok(list)
+        } else {
+            Err(EditError::TooFar { length })
         }
     }
 

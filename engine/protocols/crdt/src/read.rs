@@ -155,9 +155,10 @@ impl Document {
             _ => Some(Shape::Array),
         };
         let listed = self.items_of(known.list).find_map(of);
-        listed.unwrap_or(match known.members.is_empty() {
-            true => Shape::Text,
-            false => Shape::Map,
+        listed.unwrap_or(if known.members.is_empty() {
+            Shape::Text
+        } else {
+            Shape::Map
         })
     }
 

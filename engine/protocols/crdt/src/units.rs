@@ -80,9 +80,10 @@ impl Units {
 
     /// Returns the items in clock order, starting with the one that holds this unit.
     pub fn from(&self, clock: u32) -> impl Iterator<Item = u32> + '_ {
-        let (chunk, within) = match clock < self.known {
-            true => self.locate(clock),
-            false => (self.chunks.len(), 0),
+        let (chunk, within) = if clock < self.known {
+            self.locate(clock)
+        } else {
+            (self.chunks.len(), 0)
         };
         let first = self
             .chunks

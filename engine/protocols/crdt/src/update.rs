@@ -298,9 +298,10 @@ fn read_json(reader: &mut Reader<'_>) -> Result<(), Malformed> {
 
 /// Returns the length of a string in UTF-16 code units.
 pub(crate) fn units(text: &str) -> u32 {
-    match text.is_ascii() {
-        true => text.len() as u32,
-        false => text.chars().map(|char| char.len_utf16() as u32).sum(),
+    if text.is_ascii() {
+        text.len() as u32
+    } else {
+        text.chars().map(|char| char.len_utf16() as u32).sum()
     }
 }
 

@@ -132,9 +132,10 @@ impl Hosts {
         let Some(host) = self.find(address) else {
             return;
         };
-        let backoff = match host.is_peer {
-            true => (SECOND / 2) << host.failures.min(10),
-            false => (10 * SECOND) << host.failures.min(10),
+        let backoff = if host.is_peer {
+            (SECOND / 2) << host.failures.min(10)
+        } else {
+            (10 * SECOND) << host.failures.min(10)
         };
         let backoff = backoff.min(if host.is_peer {
             MAX_PEER_BACKOFF

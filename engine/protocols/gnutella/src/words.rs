@@ -17,18 +17,17 @@ const MAX_ROUTED: usize = 16;
 pub fn hash(word: &str) -> u32 {
     let mix =
         |folded, (position, byte): (usize, u8)| folded ^ u32::from(byte) << (position % 4 * 8);
-    let folded: u32 = match word.is_ascii() {
-        true => word
-            .bytes()
+    let folded: u32 = if word.is_ascii() {
+        word.bytes()
             .map(|byte| byte.to_ascii_lowercase())
             .enumerate()
-            .fold(0, mix),
-        false => word
-            .to_lowercase()
+            .fold(0, mix)
+    } else {
+        word.to_lowercase()
             .encode_utf16()
             .map(|unit| unit as u8)
             .enumerate()
-            .fold(0, mix),
+            .fold(0, mix)
     };
     folded.wrapping_mul(0x4f1b_bcdc)
 }
@@ -75,9 +74,10 @@ impl Folded {
         let mut others = String::new();
         add_parts(name, &mut others);
         add_joined(name, &mut others);
-        match others.is_empty() {
-            true => Folded::of(name),
-            false => Folded::of(&format!("{name}{others}")),
+        if others.is_empty() {
+            Folded::of(name)
+        } else {
+            Folded::of(&format!("{name}{others}"))
         }
     }
 

@@ -302,9 +302,10 @@ impl<'a> Decoder<'a> {
 
     /// Checks that no input remains.
     pub fn finish(&self) -> Result<(), Error> {
-        match self.at == self.input.len() {
-            true => Ok(()),
-            false => Err(error(self.at, ErrorKind::TrailingBytes)),
+        if self.at == self.input.len() {
+            Ok(())
+        } else {
+            Err(error(self.at, ErrorKind::TrailingBytes))
         }
     }
 
@@ -471,9 +472,10 @@ impl<'a> Decoder<'a> {
         let text = &self.input[start + 1..];
         let Some(end) = text.iter().position(|byte| *byte == b'e') else {
             let is_number = |byte: &u8| byte.is_ascii_digit() || *byte == b'-';
-            return Err(match text.iter().all(is_number) {
-                true => error(self.input.len(), ErrorKind::UnexpectedEnd),
-                false => error(start, ErrorKind::MalformedInteger),
+            return Err(if text.iter().all(is_number) {
+                error(self.input.len(), ErrorKind::UnexpectedEnd)
+            } else {
+                error(start, ErrorKind::MalformedInteger)
             });
         };
         let text = &text[..end];

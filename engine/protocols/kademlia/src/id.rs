@@ -159,20 +159,22 @@ impl FromStr for Id {
 
 impl Serialize for Id {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match serializer.is_human_readable() {
-            true => serializer.collect_str(self),
-            false => self.0.serialize(serializer),
+        if serializer.is_human_readable() {
+            serializer.collect_str(self)
+        } else {
+            self.0.serialize(serializer)
         }
     }
 }
 
 impl<'de> Deserialize<'de> for Id {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Id, D::Error> {
-        match deserializer.is_human_readable() {
-            true => String::deserialize(deserializer)?
+        if deserializer.is_human_readable() {
+            String::deserialize(deserializer)?
                 .parse()
-                .map_err(de::Error::custom),
-            false => <[u8; Id::LEN]>::deserialize(deserializer).map(Id),
+                .map_err(de::Error::custom)
+        } else {
+            <[u8; Id::LEN]>::deserialize(deserializer).map(Id)
         }
     }
 }

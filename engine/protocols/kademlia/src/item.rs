@@ -172,9 +172,10 @@ impl<'a> Found<'a> {
         let (key, signature) = match (item.key, item.signature) {
             (None, None) => {
                 check_value(value)?;
-                return match immutable_target(value) == target {
-                    true => Ok(Found::Immutable(value)),
-                    false => Err(ItemError::WrongTarget),
+                return if immutable_target(value) == target {
+                    Ok(Found::Immutable(value))
+                } else {
+                    Err(ItemError::WrongTarget)
                 };
             }
             (Some(key), Some(signature)) => (key, signature),

@@ -179,9 +179,10 @@ impl ItemStore {
         let mut earliest = Nanos::MAX;
         self.items.retain(|target, stored| {
             let is_live = now < stored.expires;
-            match is_live {
-                true => earliest = earliest.min(stored.expires),
-                false => self.shares.remove(stored.source, *target),
+            if is_live {
+                earliest = earliest.min(stored.expires);
+            } else {
+                self.shares.remove(stored.source, *target);
             }
             is_live
         });
@@ -324,9 +325,10 @@ fn check_form(put: &Put<'_>) -> Result<(), ItemError> {
         return Ok(());
     };
     item::check_salt(mutable.salt)?;
-    match mutable.sequence < 0 {
-        true => Err(ItemError::NegativeSequence),
-        false => Ok(()),
+    if mutable.sequence < 0 {
+        Err(ItemError::NegativeSequence)
+    } else {
+        Ok(())
     }
 }
 

@@ -441,9 +441,10 @@ fn flag(value: Option<Value<'_>>) -> bool {
 
 fn token<'a>(value: Option<Value<'a>>) -> Result<Option<&'a [u8]>, Problem> {
     let token = optional_bytes(value, "token")?;
-    match token.is_some_and(|token| token.len() > TOKEN_LIMIT_BYTES) {
-        true => Err(Problem::TooMuch("token")),
-        false => Ok(token),
+    if token.is_some_and(|token| token.len() > TOKEN_LIMIT_BYTES) {
+        Err(Problem::TooMuch("token"))
+    } else {
+        Ok(token)
     }
 }
 

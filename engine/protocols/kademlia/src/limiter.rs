@@ -208,9 +208,10 @@ impl Limiter {
     /// the next runs when the table has doubled or, if it is full, after an interval.
     fn has_capacity(&mut self, now: Nanos, limit: usize) -> bool {
         let is_full = self.sources.len() >= limit;
-        let is_due = match is_full {
-            true => now >= self.sweep_at,
-            false => self.sources.len() >= self.sweep_above.max(SWEEP_FLOOR) as usize,
+        let is_due = if is_full {
+            now >= self.sweep_at
+        } else {
+            self.sources.len() >= self.sweep_above.max(SWEEP_FLOOR) as usize
         };
         if is_due {
             self.sources.retain(|(_, seen)| !seen.is_over(now));

@@ -417,10 +417,11 @@ impl<A: Endpoint> Lookup<A> {
         let is_of =
             |step: &Step<A>| step.contact == candidate.contact && step.asked_after == sent_after;
         let last = candidate.step?;
-        let step = match is_of(&self.steps[usize::from(last)]) {
-            true => last,
+        let step = if is_of(&self.steps[usize::from(last)]) {
+            last
+        } else {
             // The response is to the original query, not to the retry.
-            false => self.steps.iter().position(is_of)? as u16,
+            self.steps.iter().position(is_of)? as u16
         };
         candidate.step = Some(step);
         self.steps[usize::from(step)].answered_after = Some(now - self.began);

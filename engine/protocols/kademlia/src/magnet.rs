@@ -55,12 +55,13 @@ pub struct Magnet {
 impl Magnet {
     /// Creates the link for a key and salt. An empty salt means none.
     pub fn new(key: [u8; KEY_LEN], salt: &[u8]) -> Result<Magnet, MagnetError> {
-        match salt.len() <= SALT_LIMIT_BYTES {
-            true => Ok(Magnet {
+        if salt.len() <= SALT_LIMIT_BYTES {
+            Ok(Magnet {
                 key,
                 salt: salt.to_vec(),
-            }),
-            false => Err(MagnetError::SaltTooLong),
+            })
+        } else {
+            Err(MagnetError::SaltTooLong)
         }
     }
 
@@ -83,9 +84,10 @@ impl Magnet {
 impl fmt::Display for Magnet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{SCHEME}xs={URN}{}", Hex(&self.key))?;
-        match self.salt.is_empty() {
-            true => Ok(()),
-            false => write!(f, "&s={}", Hex(&self.salt)),
+        if self.salt.is_empty() {
+            Ok(())
+        } else {
+            write!(f, "&s={}", Hex(&self.salt))
         }
     }
 }

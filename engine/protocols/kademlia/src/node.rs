@@ -309,9 +309,10 @@ impl<A: Endpoint> Node<A> {
         let expiry = |at: Option<Nanos>| at.unwrap_or(Nanos::MAX);
         // At the refresh limit, no bucket is refreshed until a lookup ends, which only a response or a timeout can
         // cause.
-        let stale_at = match self.is_refreshing_enough() {
-            true => Nanos::MAX,
-            false => self.table.stale_at(),
+        let stale_at = if self.is_refreshing_enough() {
+            Nanos::MAX
+        } else {
+            self.table.stale_at()
         };
         due.min(stale_at)
             .min(self.pacer.due().unwrap_or(Nanos::MAX))

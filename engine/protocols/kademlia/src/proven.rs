@@ -55,12 +55,13 @@ impl<A: Endpoint> Proven<A> {
         self.current.insert(index, address);
         if self.current.len() + self.before.len() > limit {
             // Entries within a period have no age order, so pick a pseudo-random victim based on the new address.
-            match self.before.is_empty() {
-                false => drop(self.before.remove(index % self.before.len())),
-                true => drop(self.current.remove(match index {
+            if self.before.is_empty() {
+                drop(self.current.remove(match index {
                     0 => self.current.len() - 1,
                     _ => index - 1,
-                })),
+                }))
+            } else {
+                drop(self.before.remove(index % self.before.len()))
             }
         }
     }

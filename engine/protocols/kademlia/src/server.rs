@@ -47,9 +47,10 @@ impl<A: Endpoint> Node<A> {
     pub(crate) fn admits(&mut self, now: Nanos, from: A) -> bool {
         let config = &self.config;
         let is_proven = self.proven.has(now, from);
-        let rates = match is_proven {
-            true => config.rates.for_proven(),
-            false => config.rates,
+        let rates = if is_proven {
+            config.rates.for_proven()
+        } else {
+            config.rates
         };
         let is_careless = !is_proven && planted!(config.mutant, Amplified);
         !config.read_only && (is_careless || self.limiter.admit(now, from.ip_address(), &rates))
@@ -63,9 +64,10 @@ impl<A: Endpoint> Node<A> {
             &message.body,
             crate::krpc::Body::Reply(reply) if reply.item.value.is_some()
         );
-        let limit = match has_item {
-            true => ITEM_REPLY_LIMIT_BYTES,
-            false => REPLY_LIMIT_BYTES,
+        let limit = if has_item {
+            ITEM_REPLY_LIMIT_BYTES
+        } else {
+            REPLY_LIMIT_BYTES
         };
         let limit = if planted!(self.config.mutant, ReplyOverlong) {
             DATAGRAM_LIMIT_BYTES
@@ -125,27 +127,28 @@ impl<A: Endpoint> Node<A> {
                     port,
                     is_seed,
                 };
-                let stored = match self.tokens.check(now, ip, info_hash, token, planted) {
-                    false => Err(ErrorCode::Protocol),
-                    true => self.peers.announce(
+                let stored = if self.tokens.check(now, ip, info_hash, token, planted) {
+                    self.peers.announce(
                         now,
                         self.id,
                         announcement,
                         &mut rng,
                         &config.peers,
                         planted,
-                    ),
+                    )
+                } else {
+                    Err(ErrorCode::Protocol)
                 };
                 return self.stored(context, stored, out);
             }
             Call::Put(put) => {
                 let target = target_of(&put);
-                let stored = match self.tokens.check(now, ip, target, put.token, planted) {
-                    false => Err(ErrorCode::Protocol),
-                    true => self
-                        .items
+                let stored = if self.tokens.check(now, ip, target, put.token, planted) {
+                    self.items
                         .put(now, self.id, &put, ip, &config.items, planted)
-                        .map(|_| ()),
+                        .map(|_| ())
+                } else {
+                    Err(ErrorCode::Protocol)
                 };
                 return self.stored(context, stored, out);
             }

@@ -63,9 +63,10 @@ impl Shares {
         let mut worst = candidate_rank;
         for run in self.entries.chunk_by(|(a, _), (b, _)| a == b) {
             let distances = run.iter().map(|(_, id)| own.distance(*id));
-            let (others, farthest) = match run[0].0 == source {
-                true => candidate_rank,
-                false => (0, Distance::ZERO),
+            let (others, farthest) = if run[0].0 == source {
+                candidate_rank
+            } else {
+                (0, Distance::ZERO)
             };
             let farthest = distances.fold(farthest, Distance::max);
             worst = worst.max((run.len() + others, farthest));

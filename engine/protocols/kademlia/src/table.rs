@@ -219,9 +219,10 @@ impl<A: Endpoint> Table<A> {
     /// Returns a bucket's capacity. The last bucket is limited to k and splits beyond that, since the final number of
     /// buckets is not yet known.
     fn capacity(&self, bucket: usize, config: &Config) -> usize {
-        match bucket + 1 == self.buckets.len() {
-            true => config.k,
-            false => config.room(bucket),
+        if bucket + 1 == self.buckets.len() {
+            config.k
+        } else {
+            config.room(bucket)
         }
     }
 
@@ -440,9 +441,10 @@ impl<A: Endpoint> Table<A> {
             .iter()
             .filter(|replacement| is_here(replacement))
             .count();
-        let oldest = match in_bucket >= config.k {
-            true => self.replacements.iter().position(is_here),
-            false => (self.replacements.len() >= MAX_REPLACEMENTS).then_some(0),
+        let oldest = if in_bucket >= config.k {
+            self.replacements.iter().position(is_here)
+        } else {
+            (self.replacements.len() >= MAX_REPLACEMENTS).then_some(0)
         };
         if let Some(oldest) = oldest {
             self.replacements.remove(oldest);

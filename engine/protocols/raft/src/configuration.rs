@@ -201,9 +201,10 @@ impl Configuration {
                 Change::Learner(id) => {
                     remove(&mut new.voters, id);
                     // An outgoing voter keeps voting until the group leaves the joint configuration.
-                    let list = match new.outgoing.contains(&id) {
-                        true => &mut new.learners_next,
-                        false => &mut new.learners,
+                    let list = if new.outgoing.contains(&id) {
+                        &mut new.learners_next
+                    } else {
+                        &mut new.learners
                     };
                     insert(list, id);
                 }
@@ -214,9 +215,10 @@ impl Configuration {
                 }
             }
         }
-        match new.voters.is_empty() {
-            true => Err(ChangeError::NoVoters),
-            false => Ok(new),
+        if new.voters.is_empty() {
+            Err(ChangeError::NoVoters)
+        } else {
+            Ok(new)
         }
     }
 }

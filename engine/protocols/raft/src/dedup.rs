@@ -32,9 +32,10 @@ impl SeenProposals {
         let window = self.windows.entry(key).or_default();
         if number > window.highest {
             let ahead = number - window.highest;
-            window.bits = match ahead < WINDOW {
-                true => window.bits << ahead | 1,
-                false => 1,
+            window.bits = if ahead < WINDOW {
+                window.bits << ahead | 1
+            } else {
+                1
             };
             window.highest = number;
             return true;

@@ -40,9 +40,10 @@ impl Raft {
             progress.checked = (progress.round, progress.matched);
             progress.is_receiving = false;
             if std::mem::replace(&mut progress.is_silent, is_silent) != is_silent {
-                events.push(match is_silent {
-                    true => Event::Silent { node },
-                    false => Event::Answers { node },
+                events.push(if is_silent {
+                    Event::Silent { node }
+                } else {
+                    Event::Answers { node }
                 });
             }
             progress.active = progress.id == own;

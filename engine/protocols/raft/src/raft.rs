@@ -211,9 +211,10 @@ impl Raft {
         };
         let HardState { term, vote, commit } = recovered.hard_state;
         let forgets = planted!(config.mutant, ChangeForgotten);
-        let commit = match forgets {
-            true => 0,
-            false => commit.max(group::committed_by_changes(&recovered.entries)),
+        let commit = if forgets {
+            0
+        } else {
+            commit.max(group::committed_by_changes(&recovered.entries))
         };
         let log = RaftLog::new(
             recovered.snapshot,
@@ -224,9 +225,10 @@ impl Raft {
         // A snapshot can become durable before the term in which it was received. The node has cast no vote in that
         // term.
         let raised = log.last_term() > term;
-        let (term, vote) = match raised {
-            true => (log.last_term(), None),
-            false => (term, vote),
+        let (term, vote) = if raised {
+            (log.last_term(), None)
+        } else {
+            (term, vote)
         };
         let persisted_state = (recovered.hard_state.term, recovered.hard_state.vote);
         let promised_until = if config.lease_reads {

@@ -68,9 +68,12 @@ impl Comparison {
         let Some(own) = self.own else {
             return Agreement::Pending;
         };
-        let hash_of = |voter: &NodeId| match *voter == node {
-            true => Some(own),
-            false => self.reports.get(voter).copied(),
+        let hash_of = |voter: &NodeId| {
+            if *voter == node {
+                Some(own)
+            } else {
+                self.reports.get(voter).copied()
+            }
         };
         let hashes: Vec<u64> = voters.iter().filter_map(hash_of).collect();
         let has_majority =

@@ -224,9 +224,10 @@ impl<S: StateMachine> DiskTask<S> {
             let host = self.host.clone();
             host.delay_point("apply").await;
             let is_inline = |work: &Work<S>| matches!(work, Work::Call(Execution::Inline, _));
-            let execution = match work.iter().all(is_inline) {
-                true => Execution::Inline,
-                false => Execution::Blocking,
+            let execution = if work.iter().all(is_inline) {
+                Execution::Inline
+            } else {
+                Execution::Blocking
             };
             let (task, end) = host
                 .execute(execution, move |disk| self.work(disk, work))
@@ -413,11 +414,12 @@ pub(crate) fn install(
         MachineFile::There(expected) => {
             machine.replace(disk, now, &received)?;
             let found = machine.applied();
-            match found == expected {
-                true => Ok(()),
-                false => Err(StoreError::Inconsistent(format!(
+            if found == expected {
+                Ok(())
+            } else {
+                Err(StoreError::Inconsistent(format!(
                     "snapshot data ends at entry {found}, expected entry {expected}"
-                ))),
+                )))
             }
         }
         MachineFile::Missing => Err(StoreError::Inconsistent(format!(

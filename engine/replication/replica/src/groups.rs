@@ -241,11 +241,12 @@ pub fn reach_of_groups<S: StateMachine>(
                 group: record.identity(options.group),
                 ..options.clone()
             };
-            let reach = match existing.contains(name) {
-                true => reach(disk, &directory.join(name), options, (), &record.founders),
-                false => Err(StoreError::Inconsistent(
+            let reach = if existing.contains(name) {
+                reach(disk, &directory.join(name), options, (), &record.founders)
+            } else {
+                Err(StoreError::Inconsistent(
                     "this node has no data for this group".to_owned(),
-                )),
+                ))
             };
             (name.clone(), reach)
         });

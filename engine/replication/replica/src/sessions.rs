@@ -75,9 +75,10 @@ impl Sessions {
     pub fn check(&self, session: Session, command: &[u8], index: u64) -> Verdict {
         let Some(known) = self.clients.get(&session.client) else {
             let may_begin = session.sequence == 1 && self.opens_after_forgotten(session, index);
-            return match may_begin {
-                true => Verdict::New,
-                false => Verdict::Unknown,
+            return if may_begin {
+                Verdict::New
+            } else {
+                Verdict::Unknown
             };
         };
         if session.sequence > known.sequence {

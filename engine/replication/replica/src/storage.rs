@@ -88,9 +88,10 @@ impl<S: StateMachine> Storage<S> {
             self.host.delay_point("log-write").await;
             let started = self.host.now();
             let is_reading = batch.iter().any(Stored::ends_large_snapshot);
-            match is_reading {
-                true => tracing::info!("loading the snapshot received from the leader"),
-                false => self.writes.begin(self.number, started),
+            if is_reading {
+                tracing::info!("loading the snapshot received from the leader");
+            } else {
+                self.writes.begin(self.number, started);
             }
             let count = batch.len() as u64;
             let mut store = self.store;
@@ -108,9 +109,10 @@ impl<S: StateMachine> Storage<S> {
                 Ok(done) => Done::Batch {
                     done,
                     commands: count,
-                    elapsed: match is_reading {
-                        true => Duration::ZERO,
-                        false => self.host.now().since(started),
+                    elapsed: if is_reading {
+                        Duration::ZERO
+                    } else {
+                        self.host.now().since(started)
                     },
                 },
                 Err(error) => Done::Failed(error),

@@ -183,9 +183,10 @@ impl<S: StateMachine> ReplicaHandle<S> {
     }
 
     fn note_scrub_error(&self, error: &StoreError) {
-        match error.is_corruption() {
-            true => self.findings.note_corruption(error),
-            false => tracing::warn!(%error, "the scrub cannot verify a file"),
+        if error.is_corruption() {
+            self.findings.note_corruption(error)
+        } else {
+            tracing::warn!(%error, "the scrub cannot verify a file")
         }
     }
 

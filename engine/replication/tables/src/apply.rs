@@ -265,9 +265,10 @@ pub(crate) fn remembered(reader: Reader<'_>, caller: &Caller) -> Result<Option<R
         |row| Ok((row.get(0)?, row.get(1)?)),
     )?;
     Ok(known.map(|(fingerprint, outcome)| {
-        match fingerprint.cast_unsigned() == idempotency.fingerprint {
-            true => Reply::Replayed(outcome.into()),
-            false => Reply::KeyReused,
+        if fingerprint.cast_unsigned() == idempotency.fingerprint {
+            Reply::Replayed(outcome.into())
+        } else {
+            Reply::KeyReused
         }
     }))
 }

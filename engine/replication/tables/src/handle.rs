@@ -127,9 +127,10 @@ impl TablesHandle {
             known = query_version().await;
         }
         self.version.fetch_max(known, Ordering::Relaxed);
-        match known >= version {
-            true => Ok(()),
-            false => Err(CallError::NotUpgraded),
+        if known >= version {
+            Ok(())
+        } else {
+            Err(CallError::NotUpgraded)
         }
     }
 

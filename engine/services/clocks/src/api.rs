@@ -323,9 +323,10 @@ async fn put(
     request: PutRequest,
     quorum: Quorum,
 ) -> HandlerResult<WrittenReply> {
-    let bytes = match request.is_base64 {
-        true => BASE64.decode(&request.value),
-        false => Ok(request.value.into_bytes()),
+    let bytes = if request.is_base64 {
+        BASE64.decode(&request.value)
+    } else {
+        Ok(request.value.into_bytes())
     };
     let bytes = bytes.map_err(|error| Problem::bad_request(format!("value: {error}")))?;
     let value = Stored {

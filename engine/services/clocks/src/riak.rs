@@ -521,9 +521,10 @@ async fn put(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     }
 
     write(&call, &name, (context, Some(value)), &options).await?;
-    let mut response = match returns {
-        true => respond(&call, &name, &found(&call, &name, read, &options).await?),
-        false => response(Response::builder().status(StatusCode::NO_CONTENT), ""),
+    let mut response = if returns {
+        respond(&call, &name, &found(&call, &name, read, &options).await?)
+    } else {
+        response(Response::builder().status(StatusCode::NO_CONTENT), "")
     };
     if parts(&call)?.1.is_none() {
         *response.status_mut() = StatusCode::CREATED;
@@ -566,9 +567,10 @@ async fn delete(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     }
 
     write(&call, &name, (context, None), &options).await?;
-    let status = match values.values().is_empty() {
-        true => StatusCode::NOT_FOUND,
-        false => StatusCode::NO_CONTENT,
+    let status = if values.values().is_empty() {
+        StatusCode::NOT_FOUND
+    } else {
+        StatusCode::NO_CONTENT
     };
     Ok(response(Response::builder().status(status), ""))
 }

@@ -107,15 +107,14 @@ impl Spool {
     /// Appends bytes from async code.
     pub async fn with(mut self, columns: &Columns, bytes: &[u8]) -> Result<Spool> {
         self.hold(bytes)?;
-        match self.memory.len() > MEMORY_BYTES {
-            true => {
-                columns.admit_write(self.memory.len()).await?;
-                columns
-                    .host()
-                    .blocking(move |disk| self.add(disk, &[]).map(|()| self))
-                    .await
-            }
-            false => Ok(self),
+        if self.memory.len() > MEMORY_BYTES {
+            columns.admit_write(self.memory.len()).await?;
+            columns
+                .host()
+                .blocking(move |disk| self.add(disk, &[]).map(|()| self))
+                .await
+        } else {
+            Ok(self)
         }
     }
 

@@ -422,13 +422,14 @@ impl Keeper {
         };
         let sequence = found.sequence();
         if !found.roster().lists(self.members.keys()) && !self.have_members_changed() {
-            return match replace {
-                true => Ok(Some(sequence)),
-                false => Err(RoundError::OtherMembers {
+            return if replace {
+                Ok(Some(sequence))
+            } else {
+                Err(RoundError::OtherMembers {
                     sequence,
                     found: found.roster().members().keys().copied().collect(),
                     own: self.members.keys().copied().collect(),
-                }),
+                })
             };
         }
         // On equal sequence numbers, prefer the item that other nodes will find.

@@ -165,9 +165,10 @@ fn in_map() -> String {
 }
 
 fn wins(strict: bool) -> Wins {
-    match strict {
-        true => Wins::Removal,
-        false => Wins::Addition,
+    if strict {
+        Wins::Removal
+    } else {
+        Wins::Addition
     }
 }
 

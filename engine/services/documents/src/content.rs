@@ -179,9 +179,10 @@ fn written(content: &Content) -> Value {
 }
 
 fn span_to_json(span: &Span) -> Value {
-    match span.marks.is_empty() {
-        true => json!({"insert": written(&span.held)}),
-        false => json!({"insert": written(&span.held), "attributes": span.marks}),
+    if span.marks.is_empty() {
+        json!({"insert": written(&span.held)})
+    } else {
+        json!({"insert": written(&span.held), "attributes": span.marks})
     }
 }
 

@@ -84,9 +84,10 @@ impl Replica {
             });
             let position = pending.last().map_or(self.position, |last| last.position);
             let (name, after) = (self.name.clone(), self.number);
-            let execution = match is_far_behind {
-                true => Execution::Blocking,
-                false => Execution::for_lookups(pending.len()),
+            let execution = if is_far_behind {
+                Execution::Blocking
+            } else {
+                Execution::for_lookups(pending.len())
             };
             let read = backend.read_tables_as(execution, Consistency::Stale, move |reader| {
                 if execution == Execution::Inline && !store::is_little_after(reader, &name, after)?

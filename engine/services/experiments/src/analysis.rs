@@ -113,10 +113,13 @@ impl ExperimentsHandle {
         loop {
             let step = move |_: &mut dyn holdfast_host::Disk| match *reading {
                 Reading::Exposures(exposed) => Err(Box::new(exposed.join())),
-                Reading::Events(mut join) => match join.end_pass() {
-                    true => Err(Box::new(join)),
-                    false => Ok(join.report()),
-                },
+                Reading::Events(mut join) => {
+                    if join.end_pass() {
+                        Err(Box::new(join))
+                    } else {
+                        Ok(join.report())
+                    }
+                }
             };
             let join = match self.backend.host.blocking(step).await {
                 Ok(report) => return Ok(report),

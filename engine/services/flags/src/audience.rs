@@ -138,9 +138,10 @@ async fn serve(flags: LiveFlags, mut changed: watch::Receiver<Arc<Sets>>) {
         let is_over = matches!(waited, First::One(()) | First::Other(Waited::Unsure));
         let now = flags.backend().host.now();
         let mut seats = flags.audience().seats();
-        match is_over {
-            true => seats.occupied.clear(),
-            false => seats.occupied.retain_mut(|seat| seat.notify(&flags, now)),
+        if is_over {
+            seats.occupied.clear();
+        } else {
+            seats.occupied.retain_mut(|seat| seat.notify(&flags, now));
         }
         if seats.occupied.is_empty() {
             seats.is_served = false;

@@ -428,9 +428,10 @@ impl<const SERVICE: usize> Face<SERVICE> {
 /// Infers a client's evaluator from its gRPC user agent.
 fn library(headers: &HeaderMap) -> Library {
     let agent = headers.get(http::header::USER_AGENT);
-    match agent.is_some_and(|agent| agent.as_bytes().starts_with(b"grpc-python")) {
-        true => Library::FlagdPython,
-        false => Library::Flagd,
+    if agent.is_some_and(|agent| agent.as_bytes().starts_with(b"grpc-python")) {
+        Library::FlagdPython
+    } else {
+        Library::Flagd
     }
 }
 

@@ -381,9 +381,10 @@ impl LiveFlags {
             Err(_) => *failures += 1,
         }
         // A single failure may just be an election.
-        match *failures < 2 {
-            true => Waited::Nothing,
-            false => Waited::Unsure,
+        if *failures < 2 {
+            Waited::Nothing
+        } else {
+            Waited::Unsure
         }
     }
 

@@ -278,9 +278,10 @@ pub(crate) fn tagged(headers: &HeaderMap, body: String) -> Response<ReplyBody> {
     let is_known = known
         .filter_map(|value| value.to_str().ok())
         .any(|value| value.contains(&tag));
-    let mut reply = match is_known {
-        true => Response::new(ReplyBody::Full(None)),
-        false => json_response(body),
+    let mut reply = if is_known {
+        Response::new(ReplyBody::Full(None))
+    } else {
+        json_response(body)
     };
     if is_known {
         *reply.status_mut() = StatusCode::NOT_MODIFIED;

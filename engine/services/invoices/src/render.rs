@@ -370,11 +370,12 @@ pub fn convert_with(file: &[u8], format: Format, fonts: FallbackFonts) -> Result
 fn xml_of(file: &[u8]) -> Result<Cow<'_, [u8]>, String> {
     // A PDF may have other bytes before its header.
     let mut beginning = file.windows(5).take(1024);
-    match !file.starts_with(b"<") && beginning.any(|bytes| bytes == b"%PDF-") {
-        true => holdfast_paper::attachment(file)
+    if !file.starts_with(b"<") && beginning.any(|bytes| bytes == b"%PDF-") {
+        holdfast_paper::attachment(file)
             .map(Cow::Owned)
-            .map_err(|error| error.to_string()),
-        false => Ok(Cow::Borrowed(file)),
+            .map_err(|error| error.to_string())
+    } else {
+        Ok(Cow::Borrowed(file))
     }
 }
 

@@ -62,9 +62,12 @@ impl Retention {
         }
         let size = store.size();
         // Free an extra eighth of the limit, so that not every write triggers a compaction.
-        let excess = |have: u64, bound: u64| match bound > 0 && have > bound {
-            true => have - bound + bound / 8,
-            false => 0,
+        let excess = |have: u64, bound: u64| {
+            if bound > 0 && have > bound {
+                have - bound + bound / 8
+            } else {
+                0
+            }
         };
         let mean = size.old_bytes / size.old_versions.max(1);
         let by_bytes = excess(size.old_bytes, bounds.history_bytes).div_ceil(mean.max(1));

@@ -95,9 +95,10 @@ impl Choice {
         if is_in(&self.include) {
             return false;
         }
-        match self.exclude.is_empty() {
-            true => !self.include.is_empty(),
-            false => is_in(&self.exclude),
+        if self.exclude.is_empty() {
+            !self.include.is_empty()
+        } else {
+            is_in(&self.exclude)
         }
     }
 

@@ -60,9 +60,10 @@ impl<'a> Harvest<'a> {
             kind: link.kind,
             element: link.element.clone().into_owned(),
             text: link.text.clone(),
-            raw: match is_copy {
-                true => String::new(),
-                false => link.raw.clone(),
+            raw: if is_copy {
+                String::new()
+            } else {
+                link.raw.clone()
             },
             target,
         };

@@ -197,9 +197,10 @@ impl LinksSection {
             in_flight: self.in_flight,
             timeout: self.timeout,
             connect_timeout: self.connect_timeout,
-            addresses: match self.public_addresses_only {
-                true => Addresses::Public,
-                false => Addresses::Any,
+            addresses: if self.public_addresses_only {
+                Addresses::Public
+            } else {
+                Addresses::Any
             },
             roots: roots.map_or(Roots::Bundled, Roots::Pem),
             lease: self.lease,

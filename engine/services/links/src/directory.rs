@@ -119,12 +119,13 @@ impl Directory {
                 path => format!("{}/", path.trim_end_matches('/')),
             }
         };
-        let (server, directory) = match is_site {
-            true => (base.clone(), shown(&self.root)),
-            false => (
+        let (server, directory) = if is_site {
+            (base.clone(), shown(&self.root))
+        } else {
+            (
                 url(&base, &format!("{}/", below_root(working))),
                 String::new(),
-            ),
+            )
         };
         let paths = PathMap {
             server,

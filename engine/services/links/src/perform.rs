@@ -258,9 +258,10 @@ impl Checker {
         let redirects = redirects(&fetched);
         let is_put_off = is_put_off_for_good(&fetched);
         let mut checked = Checked {
-            verdict: match is_put_off {
-                true => Verdict::Throttled,
-                false => judgement.verdict,
+            verdict: if is_put_off {
+                Verdict::Throttled
+            } else {
+                judgement.verdict
             },
             reason: judgement.reason,
             detail: judgement.detail.chars().take(MAX_DETAIL).collect(),

@@ -198,9 +198,12 @@ async fn fetch_page(
     url.set_query(None);
     url.set_fragment(None);
     let fetched = client
-        .fetch(&Request::get(url), gate, &|head| match is_html(head) {
-            true => BodyPolicy::Prefix { max: MAX_BYTES },
-            false => BodyPolicy::Discard,
+        .fetch(&Request::get(url), gate, &|head| {
+            if is_html(head) {
+                BodyPolicy::Prefix { max: MAX_BYTES }
+            } else {
+                BodyPolicy::Discard
+            }
         })
         .await;
     let response = fetched.outcome.ok()?;

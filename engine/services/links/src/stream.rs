@@ -150,8 +150,9 @@ fn change(job: &CheckJob, result: &LinkResult, newly_broken: &BTreeSet<u64>) -> 
     if job.previous.is_none() || !is_broken(result) {
         return None;
     }
-    Some(match newly_broken.contains(&result.id) {
-        true => Change::NewlyBroken,
-        false => Change::StillBroken,
+    Some(if newly_broken.contains(&result.id) {
+        Change::NewlyBroken
+    } else {
+        Change::StillBroken
     })
 }

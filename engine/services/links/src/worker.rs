@@ -149,13 +149,14 @@ impl LinksSettings {
             own_headers: self.own_headers.clone(),
             ..ClientConfig::default()
         };
-        config.user_agent = match self.user_agent.is_empty() {
-            false => self.user_agent.clone(),
-            true => format!(
+        config.user_agent = if self.user_agent.is_empty() {
+            format!(
                 "Mozilla/5.0 (compatible; {}/{}; {purpose})",
                 self.product.as_str(),
                 env!("CARGO_PKG_VERSION")
-            ),
+            )
+        } else {
+            self.user_agent.clone()
         };
         config.accept = "text/html,application/xhtml+xml,*/*;q=0.8".to_owned();
         config.timeouts.total = self.timeout;

@@ -316,10 +316,11 @@ fn check_rows(
         join(separate.iter().map(Vec::as_slice)).filter(|_| rows_of(&together) == Some(rows));
     let tolerance = if is_exact { 0.0 } else { BATCH_TOLERANCE };
     let mut pairs = separate.iter().flatten().zip(&together);
-    match separate.is_some()
+    if separate.is_some()
         && pairs.all(|(separate, together)| separate.difference(together, tolerance).is_none())
     {
-        true => Ok(()),
-        false => Err("the outputs for a row depend on the other rows".to_owned()),
+        Ok(())
+    } else {
+        Err("the outputs for a row depend on the other rows".to_owned())
     }
 }

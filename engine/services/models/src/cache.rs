@@ -125,9 +125,10 @@ impl ModelCache {
             return Ok(served);
         }
         let served = Box::pin(async { self.adopt(self.store.model(name).await?).await }).await?;
-        match served.model.is_deleted() {
-            true => Err(no_model(name)),
-            false => Ok(served),
+        if served.model.is_deleted() {
+            Err(no_model(name))
+        } else {
+            Ok(served)
         }
     }
 

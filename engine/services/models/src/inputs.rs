@@ -134,9 +134,10 @@ fn convert(name: &str, data: &Data, spec: &Spec) -> Result<Data, Mismatch> {
     };
     let is_changed = |(at, before): (usize, f64)| {
         let after = converted.number(at).unwrap_or(f64::NAN);
-        match to.is_float() {
-            true => after.is_finite() != before.is_finite(),
-            false => after != before || before.abs() >= EXACT_LIMIT,
+        if to.is_float() {
+            after.is_finite() != before.is_finite()
+        } else {
+            after != before || before.abs() >= EXACT_LIMIT
         }
     };
     match numbers.enumerate().position(is_changed) {

@@ -237,9 +237,10 @@ impl Runner {
     /// Returns a worker's next step. A worker that gets `Step::Rest` is removed from the count.
     fn step(&self) -> Step<Job> {
         let state = &mut *lock(&self.state);
-        let step = match state.workers > state.tuning.instances {
-            true => Step::Rest,
-            false => state.queue.next(self.host.now(), &state.tuning, is_live),
+        let step = if state.workers > state.tuning.instances {
+            Step::Rest
+        } else {
+            state.queue.next(self.host.now(), &state.tuning, is_live)
         };
         state.workers -= usize::from(matches!(step, Step::Rest));
         step

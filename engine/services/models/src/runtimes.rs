@@ -142,11 +142,12 @@ fn faster<'a>(
     mut others: impl Iterator<Item = Loaded<'a>>,
 ) -> Option<(Loaded<'a>, f64)> {
     let specs = exact.signature().inputs.iter();
-    let inputs: Vec<Tensor> = match takes_text {
-        true => vec![Tensor::new(vec![1], Data::Bytes(vec![b"a ".repeat(MEASURED_SIZE)])).ok()?],
-        false => specs
+    let inputs: Vec<Tensor> = if takes_text {
+        vec![Tensor::new(vec![1], Data::Bytes(vec![b"a ".repeat(MEASURED_SIZE)])).ok()?]
+    } else {
+        specs
             .map(|spec| made_up(spec, MEASURED_SIZE))
-            .collect::<Option<_>>()?,
+            .collect::<Option<_>>()?
     };
     // Repeats a run for as long as `is_undecided` holds for the fastest time.
     let measure = |model: &dyn Model, is_undecided: &dyn Fn(Duration) -> bool| {

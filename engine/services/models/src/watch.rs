@@ -195,9 +195,10 @@ impl Gathering {
                 .sum::<usize>();
             self.pairs.push(pair);
         }
-        match self.rows >= limit || self.bytes >= MAX_BYTES {
-            true => ControlFlow::Break(()),
-            false => ControlFlow::Continue(()),
+        if self.rows >= limit || self.bytes >= MAX_BYTES {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
         }
     }
 
@@ -369,12 +370,13 @@ impl Server {
         limit: usize,
     ) -> Result<Option<Rows>, Problem> {
         let mut gathering = Gathering::default();
-        let search =
-            self.store()
-                .search(name, i64::MAX, |_, entry| match entry.version == version {
-                    true => gathering.add([&entry.inputs, &entry.outputs], limit),
-                    false => ControlFlow::Continue(()),
-                });
+        let search = self.store().search(name, i64::MAX, |_, entry| {
+            if entry.version == version {
+                gathering.add([&entry.inputs, &entry.outputs], limit)
+            } else {
+                ControlFlow::Continue(())
+            }
+        });
         search.await?;
         Ok(gathering
             .joined(0)

@@ -163,9 +163,10 @@ impl DhtSection {
 
     /// Returns the service's settings, with the routing tables saved in `directory`.
     pub fn settings(&self, directory: PathBuf) -> Settings {
-        let routers = match self.public_routers {
-            true => PUBLIC_ROUTERS.map(str::to_owned).to_vec(),
-            false => Vec::new(),
+        let routers = if self.public_routers {
+            PUBLIC_ROUTERS.map(str::to_owned).to_vec()
+        } else {
+            Vec::new()
         };
         let first = LocalNode {
             v4: self.ipv4.then_some(self.listen),

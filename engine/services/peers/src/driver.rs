@@ -115,9 +115,10 @@ impl Driver {
             next_number: 0,
             lookup_timeout: nanos(settings.patience),
             sweep_at: Nanos::MAX,
-            isolation_warning_at: match settings.bootstrap.is_empty() {
-                true => Nanos::MAX,
-                false => time.now().saturating_add(ISOLATION_WARNING_DELAY),
+            isolation_warning_at: if settings.bootstrap.is_empty() {
+                Nanos::MAX
+            } else {
+                time.now().saturating_add(ISOLATION_WARNING_DELAY)
             },
             republisher: Republisher::default(),
             traffic: Traffic::default(),

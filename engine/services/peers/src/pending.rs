@@ -26,10 +26,7 @@ pub enum Family {
 impl Family {
     /// Returns the family of an address.
     pub fn of(ip: IpAddr) -> Family {
-        match ip.is_ipv4() {
-            true => Family::V4,
-            false => Family::V6,
-        }
+        if ip.is_ipv4() { Family::V4 } else { Family::V6 }
     }
 }
 

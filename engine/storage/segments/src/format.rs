@@ -159,9 +159,10 @@ impl State {
             versions.push(Manifest::decode(identity, version)?);
             rest = more;
         }
-        match versions.is_empty() {
-            true => Err("it lists no version"),
-            false => Ok((number, versions)),
+        if versions.is_empty() {
+            Err("it lists no version")
+        } else {
+            Ok((number, versions))
         }
     }
 }

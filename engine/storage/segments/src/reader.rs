@@ -116,12 +116,13 @@ impl SegmentReader {
     }
 
     fn check_hash(&self, hash: Digest) -> Result<(), SegmentsError> {
-        match self.segment.hash[..] == *hash.as_ref() {
-            true => Ok(()),
-            false => Err(corrupt(
+        if self.segment.hash[..] == *hash.as_ref() {
+            Ok(())
+        } else {
+            Err(corrupt(
                 self.segment.file_name(),
                 "its content does not match the hash in its name",
-            )),
+            ))
         }
     }
 

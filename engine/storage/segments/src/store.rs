@@ -369,12 +369,13 @@ impl Segments {
             self.abandon(disk, writer);
             return Err(error);
         }
-        match self.finish(disk, writer)? == segment {
-            true => Ok(()),
-            false => Err(corrupt(
+        if self.finish(disk, writer)? == segment {
+            Ok(())
+        } else {
+            Err(corrupt(
                 segment.file_name(),
                 "its content does not match the hash in its name",
-            )),
+            ))
         }
     }
 

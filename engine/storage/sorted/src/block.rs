@@ -64,9 +64,10 @@ impl Block {
         let (mut low, mut high) = (0, self.count);
         while low < high {
             let middle = low.midpoint(high);
-            match self.entry(middle)?.sort_key() < sort_key {
-                true => low = middle + 1,
-                false => high = middle,
+            if self.entry(middle)?.sort_key() < sort_key {
+                low = middle + 1;
+            } else {
+                high = middle;
             }
         }
         Some(low)

@@ -43,9 +43,12 @@ impl Source {
         }
         let mut bytes = vec![0; (range.end - range.start) as usize];
         let read = self.file.read_exact_at(range.start, &mut bytes);
-        read.map_err(|error| match holdfast_host::is_corruption(&error) {
-            true => self.corruption_error(error),
-            false => io::Error::new(error.kind(), format!("{}: {error}", self.name)),
+        read.map_err(|error| {
+            if holdfast_host::is_corruption(&error) {
+                self.corruption_error(error)
+            } else {
+                io::Error::new(error.kind(), format!("{}: {error}", self.name))
+            }
         })?;
         let end = bytes.len() - 4;
         if checksum(range.start, &bytes[..end]) != bytes[end..] {
@@ -152,9 +155,10 @@ impl Cursor<'_> {
     /// Panics if `part` is not a slice of the current entry.
     pub fn keep(&self, part: &[u8]) -> Bytes {
         let (leaf, _) = self.path.last().expect("the cursor is at an entry");
-        match 2 * part.len() >= leaf.bytes.len() {
-            true => leaf.bytes.slice_ref(part),
-            false => Bytes::copy_from_slice(part),
+        if 2 * part.len() >= leaf.bytes.len() {
+            leaf.bytes.slice_ref(part)
+        } else {
+            Bytes::copy_from_slice(part)
         }
     }
 
@@ -195,9 +199,10 @@ impl Cursor<'_> {
 
     /// Checks the current entry, so that a malformed one is not mistaken for the end of the file.
     fn check(&self) -> io::Result<()> {
-        match self.path.is_empty() {
-            true => Ok(()),
-            false => self.file.source.or_malformed(self.entry()).map(drop),
+        if self.path.is_empty() {
+            Ok(())
+        } else {
+            self.file.source.or_malformed(self.entry()).map(drop)
         }
     }
 

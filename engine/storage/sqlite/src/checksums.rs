@@ -81,9 +81,12 @@ impl PageChecksums {
     }
 
     pub(crate) fn verify_range(&self, disk: &mut dyn Disk, pages: Range<u32>) -> io::Result<()> {
-        let check = |number, page: &[u8]| match self.unsettled.contains(&number) {
-            true => Ok(()),
-            false => self.check(number, page),
+        let check = |number, page: &[u8]| {
+            if self.unsettled.contains(&number) {
+                Ok(())
+            } else {
+                self.check(number, page)
+            }
         };
         let end = read_pages(disk, &self.path, pages.clone(), check)?;
         // A page beyond the end of the file reads as zeros.

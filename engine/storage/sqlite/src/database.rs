@@ -243,9 +243,10 @@ impl Database {
         let is_planted = planted!(self.health.mutant, HeldWithoutLog);
         self.call(disk, now, |connection| {
             connection.pragma_update(None, "wal_autocheckpoint", 0)?;
-            match is_planted {
-                true => Ok(()),
-                false => Ok(checkpoint(connection)?),
+            if is_planted {
+                Ok(())
+            } else {
+                Ok(checkpoint(connection)?)
             }
         })
     }

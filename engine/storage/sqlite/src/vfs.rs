@@ -266,9 +266,12 @@ unsafe extern "C" fn delete(_: *mut sqlite3_vfs, name: *const c_char, _: c_int) 
     };
     with(ffi::SQLITE_IOERR_DELETE, |world| {
         let is_lax = planted!(world.health.mutant, LaxNames);
-        let removed = world.disk.remove(&path).and_then(|()| match is_lax {
-            true => Ok(()),
-            false => sync_parent(world.disk, &path),
+        let removed = world.disk.remove(&path).and_then(|()| {
+            if is_lax {
+                Ok(())
+            } else {
+                sync_parent(world.disk, &path)
+            }
         });
         match removed {
             Ok(()) => ffi::SQLITE_OK,

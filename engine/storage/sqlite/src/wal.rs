@@ -77,9 +77,10 @@ impl Frames {
         if bytes.len() == FRAME_BYTES && frame == self.checksums.len() {
             self.checksums.push(checksum);
         }
-        match self.checksums.get(frame) == Some(&checksum) {
-            true => Ok(()),
-            false => Err(frame + 1),
+        if self.checksums.get(frame) == Some(&checksum) {
+            Ok(())
+        } else {
+            Err(frame + 1)
         }
     }
 }

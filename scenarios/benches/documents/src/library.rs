@@ -68,9 +68,10 @@ pub fn replay<L: Library>(trace: &Trace) -> Result<Taken> {
     trace.check(&other.text())?;
     // Depending on the library, either an author's or the reader's replica has the smaller encoding.
     let (written, read) = (copies[0].store()?, other.store()?);
-    let stored = match written.len() < read.len() {
-        true => written,
-        false => read,
+    let stored = if written.len() < read.len() {
+        written
+    } else {
+        read
     };
     let (mut loads, began) = (0, cpu_seconds());
     let load = loop {

@@ -58,9 +58,10 @@ impl Trace {
 
     /// Checks that `text` is the final text of the trace.
     pub fn check(&self, text: &str) -> Result<()> {
-        match text == self.text {
-            true => Ok(()),
-            false => Err("the final text does not match the trace".into()),
+        if text == self.text {
+            Ok(())
+        } else {
+            Err("the final text does not match the trace".into())
         }
     }
 }

@@ -32,9 +32,10 @@ async fn next(replies: &mut Replies) -> Result<WatchResponse> {
         .await?
         .ok_or("a watch stream ended unexpectedly")?;
     let response = WatchResponse::decode(message)?;
-    match response.canceled {
-        true => Err(format!("a watcher was cancelled: {response:?}").into()),
-        false => Ok(response),
+    if response.canceled {
+        Err(format!("a watcher was cancelled: {response:?}").into())
+    } else {
+        Ok(response)
     }
 }
 

@@ -227,9 +227,10 @@ fn linkchecker(text: &str) -> Result<Vec<String>> {
         if row[valid] == "False" || row[warning].contains("Anchor") {
             // The `url` column holds the redirect target, so use the link as written on the page.
             let page = if row[base].is_empty() { parent } else { base };
-            broken.insert(match row[page].is_empty() {
-                true => row[written].clone(),
-                false => resolve(&row[page], &row[written]),
+            broken.insert(if row[page].is_empty() {
+                row[written].clone()
+            } else {
+                resolve(&row[page], &row[written])
             });
         }
     }

@@ -47,9 +47,10 @@ fn targets(disk: &SimDisk, is_target: &dyn Fn(&str) -> bool) -> Vec<Target> {
     let targets = files.map(|(name, _)| {
         let path = Path::new("/").join(&name);
         let bytes = disk.contents(&path).expect("it was just listed");
-        let end = match name.ends_with(".log") {
-            true => bytes.len().saturating_sub(LOG_TAIL_BYTES) / BLOCK_BYTES,
-            false => bytes.len().div_ceil(BLOCK_BYTES),
+        let end = if name.ends_with(".log") {
+            bytes.len().saturating_sub(LOG_TAIL_BYTES) / BLOCK_BYTES
+        } else {
+            bytes.len().div_ceil(BLOCK_BYTES)
         };
         Target {
             path,

@@ -361,9 +361,10 @@ impl Adversary for ByzantineNodes {
             Lie::Reflect => {
                 let (victim, to) = (self.any_honest(), self.any_honest());
                 let target = Id::random(&mut self.chance());
-                let count = match self.rng.chance(VOLLEYS) {
-                    true => REFLECTED,
-                    false => 1,
+                let count = if self.rng.chance(VOLLEYS) {
+                    REFLECTED
+                } else {
+                    1
                 };
                 (0..count).for_each(|_| self.query_as(victim, to, (target, target), post));
                 self.record(Lie::Reflect);

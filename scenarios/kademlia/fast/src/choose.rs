@@ -144,20 +144,23 @@ pub fn choose(seed: u64, mutant: Option<Mutant>) -> Chosen {
             ..Config::default()
         },
         links: Links {
-            jitter_ns: match rng.chance(0.5) {
-                true => rng.magnitude(MS, 50 * MS),
-                false => 0,
+            jitter_ns: if rng.chance(0.5) {
+                rng.magnitude(MS, 50 * MS)
+            } else {
+                0
             },
-            loss: match rng.chance(0.3) {
-                true => rng.unit() * 0.05,
-                false => 0.0,
+            loss: if rng.chance(0.3) {
+                rng.unit() * 0.05
+            } else {
+                0.0
             },
             ..Links::default()
         },
         ids: if is_secure { Ids::Secure } else { Ids::Random },
-        network_bits: match rng.chance(0.2) && !is_wide {
-            true => rng.range(1, 4) as u32,
-            false => 0,
+        network_bits: if rng.chance(0.2) && !is_wide {
+            rng.range(1, 4) as u32
+        } else {
+            0
         },
         trial,
         lookups: rng.range(30, 60) as u32,

@@ -46,16 +46,18 @@ impl Misses {
     /// Derives the probabilities for lookups that meet `expected`. Without Byzantine nodes, `floor` is the probability
     /// of being diverted.
     pub fn of(expected: &Expected, floor: f64, has_byzantine_nodes: bool, is_calm: bool) -> Misses {
-        let recall = match expected.recall > 0.0 {
-            true => expected.recall,
+        let recall = if expected.recall > 0.0 {
+            expected.recall
+        } else {
             // No recall is required.
-            false => 0.5,
+            0.5
         };
         Misses {
-            astray: match has_byzantine_nodes {
+            astray: if has_byzantine_nodes {
                 // A lookup diverted from the closest node rarely misses all holders.
-                true => expected.miss * ASTRAY,
-                false => floor,
+                expected.miss * ASTRAY
+            } else {
+                floor
             },
             single: (1.0 - recall).max(0.02),
             is_calm,
@@ -193,9 +195,10 @@ impl Histories {
             return Ok(());
         };
         put.end = Some(end);
-        match self.has_byzantine_nodes {
-            true => Ok(()),
-            false => self.check_cas(target, index),
+        if self.has_byzantine_nodes {
+            Ok(())
+        } else {
+            self.check_cas(target, index)
         }
     }
 
@@ -269,9 +272,10 @@ impl Histories {
             (None, None) => item::immutable_target(raw) == target,
             _ => false,
         };
-        match is_right {
-            true => Ok(()),
-            false => never("but the value does not match its target or has an invalid signature"),
+        if is_right {
+            Ok(())
+        } else {
+            never("but the value does not match its target or has an invalid signature")
         }
     }
 
@@ -322,9 +326,10 @@ impl Histories {
             let survivors = world.census().entries().iter();
             let survivors = survivors.filter(|(_, node)| world.watch().began_at(*node) <= end.at);
             let survival = survivors.count() as f64 / end.population.max(1) as f64;
-            let survival = match end.is_of_a_half {
-                true => survival * OF_A_HALF,
-                false => survival,
+            let survival = if end.is_of_a_half {
+                survival * OF_A_HALF
+            } else {
+                survival
             };
             (holders > 0).then(|| misses.all(holders, survival.min(1.0)))
         });

@@ -354,9 +354,10 @@ impl Watch for Inspector {
     fn woken(&mut self, at: u64, node: u32) {
         self.question = None;
         let seen = self.seen(node);
-        seen.wakes = match at - seen.woken < SOON {
-            true => seen.wakes + 1,
-            false => 0,
+        seen.wakes = if at - seen.woken < SOON {
+            seen.wakes + 1
+        } else {
+            0
         };
         seen.woken = at;
         if seen.wakes > WAKES {
@@ -457,9 +458,10 @@ fn has_room_for(core: &Node<SocketAddrV4>, address: SocketAddrV4, id: Id) -> Opt
         }
     }
     // The last bucket is split before it holds more than k.
-    let capacity = match bucket == table.depth() {
-        true => config.k,
-        false => config.room(bucket as usize),
+    let capacity = if bucket == table.depth() {
+        config.k
+    } else {
+        config.room(bucket as usize)
     };
     let has_room = occupied < capacity && of_network < config.per_network && id != own;
     has_room.then(|| {

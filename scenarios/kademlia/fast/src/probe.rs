@@ -530,9 +530,10 @@ impl Probes {
             "1:zle",
             &nested,
         ];
-        let ((method, arguments), ending) = match self.rng.chance(0.4) {
-            true => (*self.rng.pick(&INVALID_CALLS), "e"),
-            false => (("ping", "d2:id20:#e"), *self.rng.pick(&endings)),
+        let ((method, arguments), ending) = if self.rng.chance(0.4) {
+            (*self.rng.pick(&INVALID_CALLS), "e")
+        } else {
+            (("ping", "d2:id20:#e"), *self.rng.pick(&endings))
         };
         let arguments = arguments.replace('#', &"i".repeat(Id::LEN));
         post.send(from, to, |bytes| {

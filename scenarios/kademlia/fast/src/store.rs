@@ -358,9 +358,10 @@ impl Storage {
 
     fn announce(&mut self, world: &mut World, rng: &mut SeededRng) {
         let info_hash = self.torrents[rng.range(0, TORRENTS.into()) as usize];
-        let port = match rng.chance(0.5) {
-            true => NonZeroU16::new(rng.range(1, 65_536) as u16),
-            false => None,
+        let port = if rng.chance(0.5) {
+            NonZeroU16::new(rng.range(1, 65_536) as u16)
+        } else {
+            None
         };
         let Some(node) = world.any() else { return };
         let source = world.addresses().address(node);

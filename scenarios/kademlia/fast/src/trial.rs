@@ -192,9 +192,10 @@ impl Run {
             let at = self.world.now() + self.rng.range(1, 5 * SECOND);
             self.world.prompt(at, node);
         }
-        match is_grown {
-            true => self.advance(MINUTE),
-            false => self.world.fill_tables(),
+        if is_grown {
+            self.advance(MINUTE);
+        } else {
+            self.world.fill_tables();
         }
         let is_ideal = self.chosen.links.loss == 0.0 && self.chosen.network_bits == 0;
         if is_grown && is_ideal && byzantine_nodes == 0 {
@@ -526,9 +527,10 @@ impl Run {
         if self.requesters.len() < REQUESTERS && !self.requesters.contains(&node) {
             self.requesters.push(node);
         }
-        let target = match self.rng.chance(0.2) {
-            true => self.world.any().map_or(Id::MAX, |node| self.world.id(node)),
-            false => self.world.any_id(),
+        let target = if self.rng.chance(0.2) {
+            self.world.any().map_or(Id::MAX, |node| self.world.id(node))
+        } else {
+            self.world.any_id()
         };
         if !self.includes_next_step() {
             return;

@@ -163,9 +163,10 @@ impl Census {
                     }
                 }
             }
-            match left.is_empty() {
-                true => std::task::Poll::Ready(()),
-                false => over.as_mut().poll(cx),
+            if left.is_empty() {
+                std::task::Poll::Ready(())
+            } else {
+                over.as_mut().poll(cx)
             }
         })
         .await;

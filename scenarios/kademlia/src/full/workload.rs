@@ -164,9 +164,10 @@ impl TestClient {
         let began = stage.world.now();
         let call = stage.world.is_drawn().then(|| describe(&request, keep));
         let command = async {
-            match keep {
-                true => handle.handle.keep(0, request).await,
-                false => handle.handle.run(0, request).await,
+            if keep {
+                handle.handle.keep(0, request).await
+            } else {
+                handle.handle.run(0, request).await
             }
         };
         let outcome = stage.bounded(&self.host, handle, command).await;
@@ -185,12 +186,13 @@ impl TestClient {
     }
 
     async fn look_up(&mut self, handle: &NodeHandle) {
-        let target = match self.rng.chance(0.3) {
-            true => match self.stage.any_handle(&mut self.rng) {
+        let target = if self.rng.chance(0.3) {
+            match self.stage.any_handle(&mut self.rng) {
                 Some(other) => other.id,
                 None => return,
-            },
-            false => some_id(&mut self.rng),
+            }
+        } else {
+            some_id(&mut self.rng)
         };
         self.run(handle, Request::FindNode { target }).await;
     }
@@ -370,9 +372,10 @@ impl TestClient {
                 .map(|(target, item)| (*target, salt(&item.owner).unwrap_or_default()))
                 .collect()
         };
-        let (target, salt) = match all.is_empty() || self.rng.chance(0.1) {
-            true => (some_id(&mut self.rng), Vec::new()),
-            false => self.rng.pick(&all).clone(),
+        let (target, salt) = if all.is_empty() || self.rng.chance(0.1) {
+            (some_id(&mut self.rng), Vec::new())
+        } else {
+            self.rng.pick(&all).clone()
         };
         self.get(handle, target, salt).await;
     }
@@ -402,9 +405,10 @@ impl TestClient {
     async fn announce(&mut self, handle: &NodeHandle) {
         let stage = self.stage.clone();
         let info_hash = torrent(self.rng.range(0, TORRENTS));
-        let port = match self.rng.chance(0.5) {
-            true => NonZeroU16::new(self.rng.range(1_024, 1_030) as u16),
-            false => None,
+        let port = if self.rng.chance(0.5) {
+            NonZeroU16::new(self.rng.range(1_024, 1_030) as u16)
+        } else {
+            None
         };
         let families = stage.chosen.kinds[handle.node as usize].families;
         let addresses: Vec<SocketAddr> = (0..2)

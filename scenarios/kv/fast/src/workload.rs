@@ -169,9 +169,10 @@ impl Generator {
     fn put(&mut self, key: Key) -> Call {
         let value = self.value();
         let left = u64::from(self.keys - key);
-        let more = match self.has_transactions && self.transactions.chance(0.3) {
-            true => self.transactions.range(0, left),
-            false => 0,
+        let more = if self.has_transactions && self.transactions.chance(0.3) {
+            self.transactions.range(0, left)
+        } else {
+            0
         };
         if more == 0 {
             return Call::Put { key, value };
@@ -196,9 +197,10 @@ impl Generator {
         if !self.tape.chance(lengths.share) {
             return 0;
         }
-        let longest = match self.tape.chance(LONGEST_VALUES) {
-            true => lengths.longest,
-            false => lengths.most,
+        let longest = if self.tape.chance(LONGEST_VALUES) {
+            lengths.longest
+        } else {
+            lengths.most
         };
         let length = self.tape.magnitude(VALUE_DIGITS as u64 + 1, longest);
         if length <= MIN_CHUNK || self.tape.chance(0.5) {

@@ -123,9 +123,10 @@ pub(super) async fn go_on(scene: &Scene<'_>, recovery: Recovery) {
         .filter(|node| *node != recovery.survivor)
         .collect();
     scene.stage.look_away();
-    match recovery.is_mistake {
-        true => by_mistake(scene, recovery.survivor, &others).await,
-        false => recover_survivor(scene, &recovery, &others).await,
+    if recovery.is_mistake {
+        by_mistake(scene, recovery.survivor, &others).await
+    } else {
+        recover_survivor(scene, &recovery, &others).await
     }
 }
 

@@ -34,9 +34,10 @@ pub(super) fn choose(scene: &Scene<'_>) -> Option<Return> {
 
 /// Restores a member's old data directory and checks the client-visible behaviour.
 pub(super) async fn go_on(scene: &Scene<'_>, Return { member, is_foreign }: Return) {
-    match is_foreign {
-        true => begin_anew(scene, member).await,
-        false => lose_disk(scene, member).await,
+    if is_foreign {
+        begin_anew(scene, member).await
+    } else {
+        lose_disk(scene, member).await
     }
 }
 

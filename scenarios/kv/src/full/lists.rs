@@ -46,9 +46,10 @@ pub(super) fn choose(scene: &Scene<'_>) -> Option<OldList> {
 /// Starts the member with its outdated list and checks the client-visible behaviour.
 pub(super) async fn go_on(scene: &Scene<'_>, old: OldList) {
     scene.stage.look_away();
-    match old.has_lost_disk {
-        true => begin_beside(scene, old.member, old.has_single_peer).await,
-        false => find_others(scene, old.member).await,
+    if old.has_lost_disk {
+        begin_beside(scene, old.member, old.has_single_peer).await
+    } else {
+        find_others(scene, old.member).await
     }
 }
 

@@ -180,9 +180,10 @@ async fn observe(stage: Stage, bug: Option<&'static Planted>) -> Observations {
     let settled = (world.horizon() + timeout * SETTLING).as_nanos() as u64;
     let plan = world.plan();
     let is_calm = plan.faults.is_empty() && world.events().is_empty() && plan.network.loss == 0.0;
-    let unanswered = match is_calm {
-        true => missing_response(&history),
-        false => None,
+    let unanswered = if is_calm {
+        missing_response(&history)
+    } else {
+        None
     };
     // Clients with planned calls may make none after the last fault. The checker always does.
     let all_clients_call = plan.calls.is_none();

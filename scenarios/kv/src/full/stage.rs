@@ -329,11 +329,11 @@ impl NodeObserver {
         let raft = replica.raft();
         // Its log at election time can be checked only while it is still leader.
         let is_still = raft.role() == Role::Leader && raft.term() == term;
-        let checked = match is_still {
-            true => seen
-                .checker
-                .leader(self.id(), term, |index| raft.term_at(index)),
-            false => Ok(()),
+        let checked = if is_still {
+            seen.checker
+                .leader(self.id(), term, |index| raft.term_at(index))
+        } else {
+            Ok(())
         };
         let was_ordered = std::mem::take(&mut seen.nodes[self.node as usize].was_ordered);
         let writes = seen.writes;

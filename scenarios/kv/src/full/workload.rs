@@ -98,9 +98,10 @@ fn label(call: &Call, response: Option<&Response>) -> String {
 /// Returns the clients' value lengths, given those chosen for the seed.
 fn lengths(chosen: Lengths) -> Lengths {
     Lengths {
-        share: match chosen == Lengths::LONG {
-            true => LONG_VALUES,
-            false => chosen.share,
+        share: if chosen == Lengths::LONG {
+            LONG_VALUES
+        } else {
+            chosen.share
         },
         longest: NodeConfig::default().limits.value_bytes,
         ..chosen
@@ -196,9 +197,10 @@ pub(super) async fn watch(
     let mut from = 1;
     loop {
         let keys = (!watches_all).then(|| some_keys(&mut rng, keys));
-        let until = match watches_all {
-            true => end,
-            false => (stage.world.now() + Duration::from_nanos(rng.exponential(WATCH_NS))).min(end),
+        let until = if watches_all {
+            end
+        } else {
+            (stage.world.now() + Duration::from_nanos(rng.exponential(WATCH_NS))).min(end)
         };
         let current = Watched::new(keys, from);
         let (current, next) = watch_once(&stage, &host, &client, current, until, end).await;

@@ -160,9 +160,10 @@ impl Actor {
             host: host.clone(),
             number,
             client: Client::new(host, config),
-            by: match number < CLIENTS / 2 {
-                true => CompareBy::Txn,
-                false => CompareBy::Tag,
+            by: if number < CLIENTS / 2 {
+                CompareBy::Txn
+            } else {
+                CompareBy::Tag
             },
             generator: Generator::new(seed, number, KEYS),
             pause,

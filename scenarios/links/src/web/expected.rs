@@ -149,9 +149,10 @@ impl Truth {
         let reported: BTreeSet<String> = broken.into_iter().map(normal).collect();
         let mut score = Score::default();
         for expectation in self.iter().filter(|e| e.is_fault()) {
-            let side = match reported.contains(&expectation.target) {
-                true => &mut score.found,
-                false => &mut score.missed,
+            let side = if reported.contains(&expectation.target) {
+                &mut score.found
+            } else {
+                &mut score.missed
             };
             side.push(expectation.case.clone());
         }

@@ -213,10 +213,13 @@ impl Behaviour {
     pub(super) fn respond(&self, request: &Request<'_>) -> Reaction {
         match self {
             Behaviour::Always(reaction) => reaction.clone(),
-            Behaviour::ByMethod { head, other } => match *request.method == Method::HEAD {
-                true => head.clone(),
-                false => other.clone(),
-            },
+            Behaviour::ByMethod { head, other } => {
+                if *request.method == Method::HEAD {
+                    head.clone()
+                } else {
+                    other.clone()
+                }
+            }
             Behaviour::InTurn { first, then } => {
                 let turn = request.attempt.max(1) as usize - 1;
                 first.get(turn).unwrap_or(then).clone()
@@ -225,18 +228,24 @@ impl Behaviour {
                 cookie,
                 without,
                 with,
-            } => match request.has_cookie(cookie) {
-                true => with.clone(),
-                false => without.clone(),
-            },
+            } => {
+                if request.has_cookie(cookie) {
+                    with.clone()
+                } else {
+                    without.clone()
+                }
+            }
             Behaviour::ByCoding {
                 coding,
                 encoded,
                 plain,
-            } => match request.accepts(coding) {
-                true => encoded.clone(),
-                false => plain.clone(),
-            },
+            } => {
+                if request.accepts(coding) {
+                    encoded.clone()
+                } else {
+                    plain.clone()
+                }
+            }
             Behaviour::Growing => {
                 let number: u64 = request
                     .parameter("n")
@@ -276,9 +285,10 @@ impl Trap {
                 let month = numbers.next().and_then(Result::ok).unwrap_or(0);
                 let year = numbers.next().and_then(Result::ok).unwrap_or(2024);
                 let begins = path.trim_end_matches(|c: char| c.is_ascii_digit() || c == '/');
-                let (year, month) = match month >= 12 {
-                    true => (year.saturating_add(1), 1),
-                    false => (year, month + 1),
+                let (year, month) = if month >= 12 {
+                    (year.saturating_add(1), 1)
+                } else {
+                    (year, month + 1)
                 };
                 format!("{begins}/{year}/{month}")
             }

@@ -177,9 +177,10 @@ fn corrupt(data: &Path, rng: &mut SeededRng) -> io::Result<Option<String>> {
 /// Replaces the numbers and hashes in a file's name with `*`.
 fn kind_of(name: &str) -> String {
     let words = name.split_inclusive(['/', '-', '.']).map(|word| {
-        match word.contains(|c: char| c.is_ascii_digit()) {
-            true => format!("*{}", word.trim_start_matches(char::is_alphanumeric)),
-            false => word.to_owned(),
+        if word.contains(|c: char| c.is_ascii_digit()) {
+            format!("*{}", word.trim_start_matches(char::is_alphanumeric))
+        } else {
+            word.to_owned()
         }
     });
     words.collect()

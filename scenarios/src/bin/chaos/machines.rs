@@ -29,12 +29,13 @@ fn must(line: &str) -> Result<(), String> {
     let program = words.next().expect("a program");
     let output = Command::new(program).args(words).output();
     let output = output.map_err(|error| format!("{program}: {error}"))?;
-    match output.status.success() {
-        true => Ok(()),
-        false => Err(format!(
+    if output.status.success() {
+        Ok(())
+    } else {
+        Err(format!(
             "{line}: {}",
             String::from_utf8_lossy(&output.stderr).trim()
-        )),
+        ))
     }
 }
 
@@ -119,9 +120,10 @@ impl Machines {
         let output = Command::new(&self.engine).args(arguments).output();
         let output = output.map_err(|error| error.to_string())?;
         let text = [output.stdout, output.stderr].concat();
-        match output.status.success() {
-            true => Ok(()),
-            false => Err(String::from_utf8_lossy(&text).into_owned()),
+        if output.status.success() {
+            Ok(())
+        } else {
+            Err(String::from_utf8_lossy(&text).into_owned())
         }
     }
 
@@ -206,11 +208,10 @@ impl Machines {
     /// Cuts or restores the link from one node to another.
     pub fn cut(&self, from: u64, to: u64, is_cut: bool) {
         let to = address(to);
-        let line = match is_cut {
-            true => format!(
-                "ip -n node-{from} neigh replace {to} lladdr {NOBODY} nud permanent dev eth0"
-            ),
-            false => format!("ip -n node-{from} neigh del {to} dev eth0"),
+        let line = if is_cut {
+            format!("ip -n node-{from} neigh replace {to} lladdr {NOBODY} nud permanent dev eth0")
+        } else {
+            format!("ip -n node-{from} neigh del {to} dev eth0")
         };
         must(&line).expect("it worked before");
     }

@@ -118,9 +118,10 @@ impl fmt::Display for Judgement {
 /// Fails if an operation has none of these forms.
 pub fn check(operations: &[Operation]) -> Result<Judgement, Malformed> {
     let are_transactions = operations.iter().any(|operation| operation.f == "txn");
-    let (level, reason) = match are_transactions {
-        true => transactions::check_transactions(operations)?,
-        false => registers::check_registers(operations)?,
+    let (level, reason) = if are_transactions {
+        transactions::check_transactions(operations)?
+    } else {
+        registers::check_registers(operations)?
     };
     Ok(Judgement {
         operations: operations.len(),

@@ -391,9 +391,10 @@ impl Checker<'_> {
             order.sort_by_key(|(_, seen)| seen.first_end);
             let latest = order.iter().max_by_key(|(_, seen)| seen.last_call).copied();
             for (index, (value, entry)) in order.iter().enumerate() {
-                let others = match order.len() <= MANY_VALUES {
-                    true => &order[..],
-                    false => &order[index + 1..(index + 2).min(order.len())],
+                let others = if order.len() <= MANY_VALUES {
+                    &order[..]
+                } else {
+                    &order[index + 1..(index + 2).min(order.len())]
                 };
                 for (other, next) in others.iter().copied().chain(latest) {
                     if other != *value && entry.first_end < next.last_call {

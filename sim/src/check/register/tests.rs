@@ -83,9 +83,10 @@ impl Case {
             mutable: None,
         };
         self.query(at, from, Call::Put(put));
-        let message = match is_done {
-            true => Message::reply(b"t", Reply::new(Id::ZERO)),
-            false => Message::error(b"t", ErrorCode::Protocol.into()),
+        let message = if is_done {
+            Message::reply(b"t", Reply::new(Id::ZERO))
+        } else {
+            Message::error(b"t", ErrorCode::Protocol.into())
         };
         self.respond(at, message)
     }

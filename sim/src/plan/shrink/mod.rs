@@ -261,9 +261,10 @@ impl Shrinker<'_, '_> {
             return;
         }
 
-        let ends = match self.failed_at < horizon {
-            true => vec![horizon.min(self.failed_at + 1 + slack)],
-            false => (1..=8).map(|part| horizon / 8 * part).collect(),
+        let ends = if self.failed_at < horizon {
+            vec![horizon.min(self.failed_at + 1 + slack)]
+        } else {
+            (1..=8).map(|part| horizon / 8 * part).collect()
         };
         let mut plans: Vec<_> = ends.iter().map(|end| self.until(*end, 0)).collect();
         plans.extend(ends.iter().map(|end| self.until(*end, liveness)));

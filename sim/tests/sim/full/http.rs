@@ -75,23 +75,20 @@ async fn speak(host: Host, stream: impl AsyncRead + AsyncWrite + Unpin, is_http2
     let io = HostIo::new(&host, stream, Bytes::new(), 30 * SECOND);
     let timer = HostTimer::new(&host);
     // What comes of a connection is the client's to say.
-    let _ = match is_http2 {
-        false => {
-            http1::Builder::new()
-                .timer(timer)
-                .header_read_timeout(30 * SECOND)
-                .auto_date_header(false)
-                .serve_connection(io, service_fn(respond))
-                .await
-        }
-        true => {
-            http2::Builder::new(HostExecutor(host))
-                .timer(timer)
-                .auto_date_header(false)
-                .keep_alive_interval(20 * SECOND)
-                .serve_connection(io, service_fn(respond))
-                .await
-        }
+    let _ = if is_http2 {
+        http2::Builder::new(HostExecutor(host))
+            .timer(timer)
+            .auto_date_header(false)
+            .keep_alive_interval(20 * SECOND)
+            .serve_connection(io, service_fn(respond))
+            .await
+    } else {
+        http1::Builder::new()
+            .timer(timer)
+            .header_read_timeout(30 * SECOND)
+            .auto_date_header(false)
+            .serve_connection(io, service_fn(respond))
+            .await
     };
 }
 

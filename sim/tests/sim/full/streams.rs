@@ -90,15 +90,12 @@ fn a_blackout_is_survived_or_ends_in_a_timeout() {
                 .timeout(outage * SECOND, stream.read_exact(&mut response))
                 .await;
             heal(&world);
-            match survives {
-                true => {
-                    assert!(early.is_err(), "nothing comes through a cut");
-                    stream.read_exact(&mut response).await.unwrap();
-                }
-                false => {
-                    let error = early.expect("silence ends").unwrap_err();
-                    assert_eq!(error.kind(), ErrorKind::TimedOut);
-                }
+            if survives {
+                assert!(early.is_err(), "nothing comes through a cut");
+                stream.read_exact(&mut response).await.unwrap();
+            } else {
+                let error = early.expect("silence ends").unwrap_err();
+                assert_eq!(error.kind(), ErrorKind::TimedOut);
             }
         }
     });

@@ -214,9 +214,10 @@ impl Marks {
         let usual = self.columns.iter().find(|(own, _)| *own == column);
         let Some(number) = figure.value(usual.and_then(|(_, mark)| *mark)) else {
             let both = [figure.with_point, figure.with_comma].map(Option::unwrap_or_default);
-            let (small, large) = match both[0].0.abs() < both[1].0.abs() {
-                true => (both[0], both[1]),
-                false => (both[1], both[0]),
+            let (small, large) = if both[0].0.abs() < both[1].0.abs() {
+                (both[0], both[1])
+            } else {
+                (both[1], both[0])
             };
             let cause = format!(
                 "may have a decimal mark or a thousands separator, and the other cells do not resolve the ambiguity: \

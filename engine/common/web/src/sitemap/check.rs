@@ -217,9 +217,10 @@ impl Checker<'_> {
         if is_late && matches!(parent.rule.content, Content::Sequence(_)) {
             return Err(format!("<{name}> must appear earlier in <{within}>"));
         }
-        match parent.counts[index] > *known[index].times.end() {
-            true => Err(format!("<{within}> has too many <{name}>")),
-            false => Ok(&known[index]),
+        if parent.counts[index] > *known[index].times.end() {
+            Err(format!("<{within}> has too many <{name}>"))
+        } else {
+            Ok(&known[index])
         }
     }
 

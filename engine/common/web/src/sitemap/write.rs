@@ -277,9 +277,10 @@ impl Writer {
         for mut page in pages {
             for alternate in std::mem::take(&mut page.alternates) {
                 let is_ours = alternate.url.starts_with(self.base.as_str());
-                match !is_ours || named.contains(&(url_hash(&alternate.url), url_hash(&page.url))) {
-                    true => page.alternates.push(alternate),
-                    false => self.omit(Omission::OneWay, &page.url),
+                if !is_ours || named.contains(&(url_hash(&alternate.url), url_hash(&page.url))) {
+                    page.alternates.push(alternate)
+                } else {
+                    self.omit(Omission::OneWay, &page.url)
                 }
             }
             if page
@@ -477,9 +478,10 @@ fn strictly_escaped(url: &str) -> String {
     let mut escaped = url[..path].to_owned();
     for (at, byte) in url.bytes().enumerate().skip(path) {
         let is_lone = byte == b'%' && text::escaped(&url.as_bytes()[at..]).is_none();
-        match is_lone || b"[]{}|\\^`".contains(&byte) {
-            true => text::push_escape(&mut escaped, byte),
-            false => escaped.push(char::from(byte)),
+        if is_lone || b"[]{}|\\^`".contains(&byte) {
+            text::push_escape(&mut escaped, byte)
+        } else {
+            escaped.push(char::from(byte))
         }
     }
     escaped

@@ -102,8 +102,9 @@ fn read_record(input: &mut dyn BufRead) -> io::Result<Option<Record>> {
     } else {
         input.take(length).read_to_end(&mut record.block)? as u64
     };
-    match read == length {
-        true => Ok(Some(record)),
-        false => Err(io::ErrorKind::UnexpectedEof.into()),
+    if read == length {
+        Ok(Some(record))
+    } else {
+        Err(io::ErrorKind::UnexpectedEof.into())
     }
 }

@@ -231,11 +231,10 @@ async fn reload(
             Ok(newer) => {
                 let later = written.needs_restart(&newer);
                 running.take_over(newer);
-                match later.is_empty() {
-                    true => tracing::info!("SIGHUP: configuration reloaded"),
-                    false => {
-                        tracing::warn!(sections = ?later, "SIGHUP: changes in these sections need a restart")
-                    }
+                if later.is_empty() {
+                    tracing::info!("SIGHUP: configuration reloaded")
+                } else {
+                    tracing::warn!(sections = ?later, "SIGHUP: changes in these sections need a restart")
                 }
             }
         }

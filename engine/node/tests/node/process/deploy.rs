@@ -149,13 +149,14 @@ fn the_upgrade_page_works_word_for_word_under_load() {
             .skip(1)
             .filter_map(|rest| Some(rest.split_once("```")?.0));
         let commands: String = blocks.collect();
-        let count = match section
+        let count = if section
             .lines()
             .next()
             .is_some_and(|title| title.contains("each node"))
         {
-            true => machines.len(),
-            false => usize::from(knows_backups || !commands.contains("engine backup")),
+            machines.len()
+        } else {
+            usize::from(knows_backups || !commands.contains("engine backup"))
         };
         for machine in &mut machines[..count] {
             machine.follow(&commands);

@@ -273,12 +273,13 @@ fn stored(bytes: &[u8]) -> Vec<u8> {
 
 #[test]
 fn a_password_is_for_its_site_alone() {
-    let other = serve(
-        |request| match request.header("referer").contains("rose7") {
-            true => None,
-            false => page("a stranger"),
-        },
-    );
+    let other = serve(|request| {
+        if request.header("referer").contains("rose7") {
+            None
+        } else {
+            page("a stranger")
+        }
+    });
     let site = serve(move |request| {
         // anna:rose7
         if request.header("authorization") != "Basic YW5uYTpyb3NlNw==" {

@@ -110,9 +110,10 @@ impl History {
             let next = self.draw(self.copies[replica].coming.len() as u32) as usize;
             let again = self.draw(10) == 0;
             let copy = &mut self.copies[replica];
-            let update = match again {
-                true => copy.coming[next],
-                false => copy.coming.swap_remove(next),
+            let update = if again {
+                copy.coming[next]
+            } else {
+                copy.coming.swap_remove(next)
             };
             copy.document
                 .apply(&self.updates[update])

@@ -102,9 +102,12 @@ fn of_an_addition_and_a_removal_at_the_same_time_the_chosen_one_wins() {
         );
         // Later, the last one counts.
         for is_in in [true, false, true] {
-            copies.edit(1, |edit| match is_in {
-                true => edit.add("tags", &red, wins),
-                false => edit.remove("tags", &red, wins),
+            copies.edit(1, |edit| {
+                if is_in {
+                    edit.add("tags", &red, wins)
+                } else {
+                    edit.remove("tags", &red, wins)
+                }
             });
             assert_eq!(copies.meet().has_element("tags", &red, wins), is_in);
         }

@@ -95,16 +95,15 @@ impl Table {
                 count += word.count_ones() as usize;
                 count * size_of::<u16>() >= bitmap.len()
             });
-        let slots = match is_dense {
-            true => Slots::Dense(bitmap.into()),
-            false => {
-                let (mut slots, mut low) = (Vec::with_capacity(count), 0);
-                for slot in slots_of(&bitmap) {
-                    slots.push(slot as u16);
-                    low += usize::from(slot < 1 << 16);
-                }
-                Slots::Sparse(slots.into(), low)
+        let slots = if is_dense {
+            Slots::Dense(bitmap.into())
+        } else {
+            let (mut slots, mut low) = (Vec::with_capacity(count), 0);
+            for slot in slots_of(&bitmap) {
+                slots.push(slot as u16);
+                low += usize::from(slot < 1 << 16);
             }
+            Slots::Sparse(slots.into(), low)
         };
         Table { bits, slots }
     }

@@ -35,9 +35,10 @@ const EVICTIONS: Rate = Rate {
 fn peer_of(head: &Head, config: &Config) -> Peer {
     let number = |name| head.get(name)?.parse::<u16>().ok();
     let usual = Peer::default();
-    let role = match head.lists("X-Ultrapeer", "false") {
-        true => Role::Leaf,
-        false => Role::Ultrapeer,
+    let role = if head.lists("X-Ultrapeer", "false") {
+        Role::Leaf
+    } else {
+        Role::Ultrapeer
     };
     let takes_tables = match config.role {
         Role::Leaf => head.get("X-Query-Routing").is_some(),
@@ -413,9 +414,10 @@ impl Servent {
             .filter(|host| may_call(*requester.remote.ip(), *host))
             .choose_multiple(turn.rng, NAMED_HOSTS);
         let hosts: Vec<String> = hosts.iter().map(SocketAddrV4::to_string).collect();
-        match hosts.is_empty() {
-            true => String::new(),
-            false => format!("X-Try-Ultrapeers: {}\r\n", hosts.join(",")),
+        if hosts.is_empty() {
+            String::new()
+        } else {
+            format!("X-Try-Ultrapeers: {}\r\n", hosts.join(","))
         }
     }
 

@@ -107,9 +107,10 @@ impl Link {
     #[inline]
     pub fn may_match(&self, keywords: &Keywords) -> Option<bool> {
         let table = self.table.table()?;
-        Some(match self.peer.has_extensions {
-            true => keywords.are_all_in(|hash| table.has(hash)),
-            false => keywords.are_mostly_in(|hash| table.has(hash)),
+        Some(if self.peer.has_extensions {
+            keywords.are_all_in(|hash| table.has(hash))
+        } else {
+            keywords.are_mostly_in(|hash| table.has(hash))
         })
     }
 }

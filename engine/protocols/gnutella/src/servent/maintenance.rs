@@ -87,9 +87,10 @@ impl Servent {
                 Stage::Open => (link.probed + keepalive / 2, &mut dead),
                 _ => (link.since + HANDSHAKE_TIMEOUT, &mut dead),
             };
-            match at <= now {
-                true => list.push((link.id, link.stage)),
-                false => next = next.min(at),
+            if at <= now {
+                list.push((link.id, link.stage))
+            } else {
+                next = next.min(at);
             }
         }
         for (id, _) in silent {

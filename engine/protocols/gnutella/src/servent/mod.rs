@@ -296,9 +296,10 @@ impl Servent {
         let (mut reader, mut reason) = (std::mem::take(&mut link.reader), None);
         let read = reader.read(bytes, |header, payload| {
             reason = self.on_message(turn, id, header, payload).err();
-            match reason.is_none() && self.links.get(id).is_some() {
-                true => ControlFlow::Continue(()),
-                false => ControlFlow::Break(()),
+            if reason.is_none() && self.links.get(id).is_some() {
+                ControlFlow::Continue(())
+            } else {
+                ControlFlow::Break(())
             }
         });
         match (
@@ -374,16 +375,17 @@ impl Servent {
             return Ok(());
         };
         link.last_received = turn.now;
-        match link
+        if link
             .budgets
             .input
             .take(turn.now, self.config.input, bytes as u64)
         {
-            true => Ok(()),
-            false => Err(CloseReason(
+            Ok(())
+        } else {
+            Err(CloseReason(
                 CloseReason::FLOODING,
                 "too much traffic".to_owned(),
-            )),
+            ))
         }
     }
 

@@ -69,12 +69,13 @@ impl Tables {
     /// table.
     #[inline]
     pub fn may_match(&self, keywords: &Keywords) -> bool {
-        self.merged
-            .as_ref()
-            .is_none_or(|merged| match merged.has_plain_leaves {
-                true => keywords.are_mostly_in(|hash| merged.current.has(hash)),
-                false => keywords.are_all_in(|hash| merged.current.has(hash)),
-            })
+        self.merged.as_ref().is_none_or(|merged| {
+            if merged.has_plain_leaves {
+                keywords.are_mostly_in(|hash| merged.current.has(hash))
+            } else {
+                keywords.are_all_in(|hash| merged.current.has(hash))
+            }
+        })
     }
 }
 

@@ -100,9 +100,10 @@ pub fn write(extensions: &[(&str, &[u8])], to: &mut Vec<u8>) {
     to.extend((!extensions.is_empty()).then_some(MAGIC));
     for (index, (name, data)) in extensions.iter().enumerate() {
         assert!((1..=15).contains(&name.len()) && data.len() <= MAX_DATA_BYTES);
-        let (cobs, data) = match data.contains(&0) {
-            true => (COBS, Cow::Owned(stuff(data))),
-            false => (0, Cow::Borrowed(*data)),
+        let (cobs, data) = if data.contains(&0) {
+            (COBS, Cow::Owned(stuff(data)))
+        } else {
+            (0, Cow::Borrowed(*data))
         };
         let last = if index + 1 == extensions.len() {
             LAST

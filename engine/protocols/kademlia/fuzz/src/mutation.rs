@@ -124,9 +124,10 @@ fn part(tree: &Tree, rng: &mut ChaCha8Rng) -> Tree {
         Tree::List(items) if !items.is_empty() => &items[rng.random_range(0..items.len())],
         _ => return tree.clone(),
     };
-    match rng.random_ratio(4, 5) {
-        true => part(inner, rng),
-        false => inner.clone(),
+    if rng.random_ratio(4, 5) {
+        part(inner, rng)
+    } else {
+        inner.clone()
     }
 }
 
@@ -135,9 +136,10 @@ fn key(tree: &Tree, rng: &mut ChaCha8Rng) -> Vec<u8> {
     match tree {
         Tree::Dictionary(entries) if !entries.is_empty() => {
             let (key_here, value) = &entries[rng.random_range(0..entries.len())];
-            match matches!(value, Tree::Dictionary(_)) && rng.random() {
-                true => key(value, rng),
-                false => key_here.clone(),
+            if matches!(value, Tree::Dictionary(_)) && rng.random() {
+                key(value, rng)
+            } else {
+                key_here.clone()
             }
         }
         _ => b"x".to_vec(),

@@ -98,9 +98,10 @@ pub fn run_planted(input: &[u8], mutant: Option<Mutant>) -> Played {
         budget: MAX_DATAGRAMS,
     };
     for (is_v6, op) in steps {
-        match is_v6 {
-            false => history.apply::<SocketAddrV4>(op),
-            true => history.apply::<SocketAddrV6>(op),
+        if is_v6 {
+            history.apply::<SocketAddrV6>(op);
+        } else {
+            history.apply::<SocketAddrV4>(op);
         }
         history.v4.check();
         history.v6.check();
@@ -319,9 +320,10 @@ impl History {
         for pending in pending {
             let number = pending.to.inhabitant().unwrap_or_default();
             let is_silent = silent & 1 << (number % 8) != 0;
-            let response = match is_silent {
-                true => None,
-                false => self.honest_response(&pending),
+            let response = if is_silent {
+                None
+            } else {
+                self.honest_response(&pending)
             };
             let to = pending.to;
             // Put the query back in flight, so that the checker can match the response to it.
@@ -414,10 +416,11 @@ impl History {
         let tokens = &self.side::<A>().tokens;
         let ip = from.ip_address();
         let mut known = tokens.iter().rev();
-        let token = match has(2) {
-            true => known.find(|(to, of, _)| *to == ip && *of == target),
+        let token = if has(2) {
+            known.find(|(to, of, _)| *to == ip && *of == target)
+        } else {
             // A token that may have been issued to another address or for another target.
-            false => known.next(),
+            known.next()
         };
         let token = token.map_or(vec![flags; 8], |(.., token)| token.clone());
         let mut put = item.put(flags >> 5, has(3).then(|| i64::from(flags >> 4)));

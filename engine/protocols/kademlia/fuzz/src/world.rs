@@ -57,9 +57,10 @@ impl Family for SocketAddrV4 {
 
     fn id(byte: u8, is_secure: bool) -> Id {
         static SECURE: LazyLock<Vec<Id>> = LazyLock::new(secure_ids::<SocketAddrV4>);
-        match is_secure && byte < INHABITANTS {
-            true => SECURE[usize::from(byte)],
-            false => IDS[usize::from(byte)],
+        if is_secure && byte < INHABITANTS {
+            SECURE[usize::from(byte)]
+        } else {
+            IDS[usize::from(byte)]
         }
     }
 }
@@ -91,9 +92,10 @@ impl Family for SocketAddrV6 {
 
     fn id(byte: u8, is_secure: bool) -> Id {
         static SECURE: LazyLock<Vec<Id>> = LazyLock::new(secure_ids::<SocketAddrV6>);
-        match is_secure && byte < INHABITANTS {
-            true => SECURE[usize::from(byte)],
-            false => IDS[usize::from(byte)],
+        if is_secure && byte < INHABITANTS {
+            SECURE[usize::from(byte)]
+        } else {
+            IDS[usize::from(byte)]
         }
     }
 }

@@ -212,12 +212,13 @@ impl AnnouncedPort {
             let port = u16::try_from(port).ok().and_then(NonZeroU16::new);
             port.ok_or(Problem::OutOfRange("port"))
         });
-        match flag(implied) {
+        if flag(implied) {
             // "The port argument should be ignored", even if it is invalid.
-            true => Ok(AnnouncedPort::Implied {
+            Ok(AnnouncedPort::Implied {
                 fallback: port.ok(),
-            }),
-            false => port.map(AnnouncedPort::Given),
+            })
+        } else {
+            port.map(AnnouncedPort::Given)
         }
     }
 }

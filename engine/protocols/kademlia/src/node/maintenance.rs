@@ -31,9 +31,10 @@ pub const MAX_REFRESHES: usize = 32;
 impl<A: Endpoint> Node<A> {
     /// Bootstraps from the bootstrap addresses and any existing contacts.
     pub(super) fn rejoin(&mut self, now: Nanos, rng: &mut dyn RngCore, out: &mut Outbox<A>) {
-        let longest = match self.table.is_empty() {
-            true => MAX_ISOLATED_BACKOFF,
-            false => REJOIN.1,
+        let longest = if self.table.is_empty() {
+            MAX_ISOLATED_BACKOFF
+        } else {
+            REJOIN.1
         };
         self.rejoin_at = now + self.rejoin_backoff.min(longest);
         self.rejoin_backoff = (self.rejoin_backoff * 2).min(REJOIN.1);
@@ -131,9 +132,10 @@ impl<A: Endpoint> Node<A> {
 
     pub(super) fn target_in(&self, depth: u32, rng: &mut dyn RngCore) -> Id {
         let mut rng = rng;
-        match depth >= self.table.depth() {
-            true => self.id.random_with_prefix(depth, &mut rng),
-            false => self.id.random_at_depth(depth, &mut rng).unwrap_or(self.id),
+        if depth >= self.table.depth() {
+            self.id.random_with_prefix(depth, &mut rng)
+        } else {
+            self.id.random_at_depth(depth, &mut rng).unwrap_or(self.id)
         }
     }
 

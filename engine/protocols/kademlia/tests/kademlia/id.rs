@@ -98,9 +98,10 @@ fn bits_behind_a_prefix_are_random() {
             .collect();
         for i in 0..160 {
             let ones = ids.iter().filter(|id| id.bit(i)).count();
-            match i < prefix {
-                true => assert_eq!(ones, 0, "bit {i} of {prefix}"),
-                false => assert!((8..56).contains(&ones), "bit {i} of {prefix}: {ones} of 64"),
+            if i < prefix {
+                assert_eq!(ones, 0, "bit {i} of {prefix}")
+            } else {
+                assert!((8..56).contains(&ones), "bit {i} of {prefix}: {ones} of 64")
             }
         }
     }

@@ -47,12 +47,11 @@ fn described(message: &Message<'_>) -> Json {
 
 /// A string as the fixtures write it.
 fn string(bytes: &[u8]) -> Json {
-    match bytes.is_ascii() && !bytes.contains(&0) {
-        true => json!(String::from_utf8_lossy(bytes)),
-        false => {
-            let digits: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-            json!({ "hex": digits })
-        }
+    if bytes.is_ascii() && !bytes.contains(&0) {
+        json!(String::from_utf8_lossy(bytes))
+    } else {
+        let digits: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
+        json!({ "hex": digits })
     }
 }
 

@@ -62,9 +62,10 @@ fn every_datagram_is_read_and_names_the_client() {
                 assert_ne!(query.id, Id::ZERO);
             }
             Body::Reply(_) | Body::Error(_) => {
-                let from: SocketAddr = match name.ends_with("ipv6") {
-                    true => "[::1]:30001".parse().expect("an address"),
-                    false => REQUESTER.parse().expect("an address"),
+                let from: SocketAddr = if name.ends_with("ipv6") {
+                    "[::1]:30001".parse().expect("an address")
+                } else {
+                    REQUESTER.parse().expect("an address")
                 };
                 assert_eq!(message.requester, Some(from), "{name}");
                 assert_eq!(message.transaction, b"aa", "{name}");

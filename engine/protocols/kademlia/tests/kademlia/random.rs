@@ -185,9 +185,10 @@ impl Material {
             nodes: self.has(10).then(|| Contacts::from(&self.nodes[..])),
             nodes6: self.has(11).then(|| Contacts::from(&self.nodes6[..])),
             token: self.has(12).then_some(&self.token),
-            peers: match self.has(13) {
-                true => Peers::from(v4),
-                false => Peers::from(v6),
+            peers: if self.has(13) {
+                Peers::from(v4)
+            } else {
+                Peers::from(v6)
             },
             scrape: self.has(14).then_some(Scrape { seeds, peers }),
             item: Item {

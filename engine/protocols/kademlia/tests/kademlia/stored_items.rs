@@ -258,9 +258,10 @@ fn a_signature_must_be_right() {
         let on_something = changed.iter().all(|put| {
             let mut node = node.clone();
             // Another value under the same number is refused before.
-            let rejected = match put.value == good.value || put.key != good.key {
-                true => rejected,
-                false => Err(ErrorCode::SequenceTooLow),
+            let rejected = if put.value == good.value || put.key != good.key {
+                rejected
+            } else {
+                Err(ErrorCode::SequenceTooLow)
             };
             node.put(0, put) == rejected && node.store.len() == 1
         });

@@ -168,17 +168,18 @@ impl Raft {
             && term == 0
             && self.role == Role::Leader
             && self.admit(now, from, incarnation);
-        let body = match is_admitted {
-            true => Body::Admit {
+        let body = if is_admitted {
+            Body::Admit {
                 incarnation,
                 until: self.log.commit,
-            },
-            false => Body::Answer {
+            }
+        } else {
+            Body::Answer {
                 incarnation,
                 has_log: self.log.last_index() > 0,
                 is_member,
                 leader: self.leader,
-            },
+            }
         };
         self.send(from, body);
     }

@@ -113,13 +113,14 @@ impl Raft {
             .progress
             .iter()
             .any(|p| p.id == to && p.matched == last);
-        match is_quiesce && has_all {
-            true => Body::Rest {
+        if is_quiesce && has_all {
+            Body::Rest {
                 last,
                 last_term: self.log.last_term(),
                 round,
-            },
-            false => Body::Heartbeat { commit, round },
+            }
+        } else {
+            Body::Heartbeat { commit, round }
         }
     }
 

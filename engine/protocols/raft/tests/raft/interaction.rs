@@ -83,9 +83,10 @@ impl Runner {
             }
             "deliver-msgs" => self.deliver(command),
             "tick-heartbeat" | "tick-election" => {
-                let ticks = match command.name == "tick-election" {
-                    true => ELECTION_TICKS,
-                    false => 1,
+                let ticks = if command.name == "tick-election" {
+                    ELECTION_TICKS
+                } else {
+                    1
                 };
                 for _ in 0..ticks {
                     self.world.tick(target());

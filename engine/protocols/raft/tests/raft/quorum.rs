@@ -48,9 +48,10 @@ fn check_committed(command: &Command) {
     let indexes = config.assign(values, |value| value.parse::<u64>().unwrap());
     let acked = |id| indexes.get(&id).copied();
     let last = command.expected.last().expect("a result");
-    let expected = match last.ends_with('∞') {
-        true => u64::MAX,
-        false => last.parse().expect("an index"),
+    let expected = if last.ends_with('∞') {
+        u64::MAX
+    } else {
+        last.parse().expect("an index")
     };
     let location = &command.location;
     match &config.others {

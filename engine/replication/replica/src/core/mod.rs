@@ -677,12 +677,13 @@ impl<S: StateMachine> Replica<S> {
             }
             let is_unknown = planted!(self.settings.mutant, VersionOne)
                 && Envelope::decode(&entry.payload).is_some_and(|e| e.target == Target::Group);
-            let applied = match is_unknown {
-                true => self.state.apply(&Entry {
+            let applied = if is_unknown {
+                self.state.apply(&Entry {
                     payload: Bytes::new(),
                     ..entry.clone()
-                }),
-                false => self.state.apply(entry),
+                })
+            } else {
+                self.state.apply(entry)
             };
             match applied {
                 Applied::Nothing => {}

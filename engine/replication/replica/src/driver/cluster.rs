@@ -72,9 +72,10 @@ impl<S: StateMachine> Driver<S> {
             .iter()
             .filter(|id| !desired.is_leaving(**id));
         let members = staying.map(|id| {
-            let address = match *id == own {
-                true => Some(self.own_address.clone()),
-                false => self.outboxes.address(*id),
+            let address = if *id == own {
+                Some(self.own_address.clone())
+            } else {
+                self.outboxes.address(*id)
             };
             (*id, address.unwrap_or_default())
         });

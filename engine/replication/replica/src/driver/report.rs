@@ -128,9 +128,10 @@ impl<S: StateMachine> Driver<S> {
         let before = self.logged_leader.replace((leader, term));
         let before = before.map(|(leader, _)| leader);
         let group = self.name();
-        match leader == self.replica.raft().id() {
-            true => tracing::info!(group, leader, term, before, "this node is the new leader"),
-            false => tracing::info!(group, leader, term, before, "new leader elected"),
+        if leader == self.replica.raft().id() {
+            tracing::info!(group, leader, term, before, "this node is the new leader");
+        } else {
+            tracing::info!(group, leader, term, before, "new leader elected");
         }
         *self.counters.entry("leader_changes").or_default() += 1;
     }
@@ -453,9 +454,10 @@ impl<S: StateMachine> Driver<S> {
         ids.sort_unstable();
         ids.dedup();
         let member = |id| {
-            let address = match id == raft.id() {
-                true => Some(self.own_address.clone()),
-                false => self.outboxes.present_address(id),
+            let address = if id == raft.id() {
+                Some(self.own_address.clone())
+            } else {
+                self.outboxes.present_address(id)
             };
             let progress = raft.progress().iter().find(|p| p.id() == id);
             let progress = progress.filter(|_| id != raft.id());

@@ -178,9 +178,10 @@ impl<S: StateMachine> ReplicaHandle<S> {
         }
         let (requests, request_queue) = mpsc::channel(REQUESTS);
         let (standing_send, standing) = watch::channel(Standing::default());
-        let settled_at = match is_settled {
-            true => now,
-            false => now.saturating_add(SETTLING),
+        let settled_at = if is_settled {
+            now
+        } else {
+            now.saturating_add(SETTLING)
         };
         let last = Arc::new(Last::default());
         let data_id = match replica.state().members().data_id() {

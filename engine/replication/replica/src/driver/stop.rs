@@ -34,9 +34,10 @@ pub(super) enum Failure {
 
 impl Failure {
     pub(super) fn of_storage(error: StoreError) -> Failure {
-        match error.is_corruption() {
-            true => Failure::Corrupt(error),
-            false => Failure::Storage(error),
+        if error.is_corruption() {
+            Failure::Corrupt(error)
+        } else {
+            Failure::Storage(error)
         }
     }
 }
@@ -122,9 +123,12 @@ impl<S: StateMachine> Driver<S> {
                     link.announce_divergence().await;
                 }
                 let forgets = planted!(self.replica.settings().mutant, RefusalForgotten);
-                let mark_unusable = move |disk: &mut dyn Disk| match forgets {
-                    true => Ok(()),
-                    false => exclusion::mark_unusable(disk, &directory, &reason),
+                let mark_unusable = move |disk: &mut dyn Disk| {
+                    if forgets {
+                        Ok(())
+                    } else {
+                        exclusion::mark_unusable(disk, &directory, &reason)
+                    }
                 };
                 self.host.blocking(mark_unusable).await
             }

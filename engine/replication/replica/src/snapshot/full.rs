@@ -168,9 +168,10 @@ impl WholeSnapshot {
         len: usize,
     ) -> io::Result<Option<Vec<u8>>> {
         let read = self.read_parts(disk, offset, len);
-        match self.pinned.is_pinned() {
-            true => read.map(Some),
-            false => Ok(None),
+        if self.pinned.is_pinned() {
+            read.map(Some)
+        } else {
+            Ok(None)
         }
     }
 

@@ -130,9 +130,10 @@ impl Incoming {
         let (start, end) = (machine.range.start, machine.range.end);
         let part = disk.len(machine.handle)?.min(machine.bytes());
         let of_state = available.saturating_sub(machine.state_at());
-        let received = synced(match part < machine.bytes() {
-            true => start + part,
-            false => end + of_state,
+        let received = synced(if part < machine.bytes() {
+            start + part
+        } else {
+            end + of_state
         });
         if received < start {
             // The header is not known to be synced, so it may differ from what was sent.
@@ -141,9 +142,10 @@ impl Incoming {
         }
         // Later writes may have corrupted the last sector of the synced data.
         let whole_sectors = |bytes: u64| bytes - bytes % SECTOR_BYTES;
-        let (of_machine, of_state) = match received > end {
-            true => (machine.bytes(), whole_sectors(received - end)),
-            false => (whole_sectors(received - start), 0),
+        let (of_machine, of_state) = if received > end {
+            (machine.bytes(), whole_sectors(received - end))
+        } else {
+            (whole_sectors(received - start), 0)
         };
         let state_at = machine.state_at();
         disk.set_len(machine.handle, of_machine)?;
@@ -304,9 +306,12 @@ impl Incoming {
                 self.handle,
                 identity,
                 (template, &self.directory),
-                |found| match *found == self.file {
-                    true => Ok(()),
-                    false => Err(not_announced()),
+                |found| {
+                    if *found == self.file {
+                        Ok(())
+                    } else {
+                        Err(not_announced())
+                    }
                 },
             )
             .map(|(_, state)| (OnDisk::default(), state)),

@@ -229,9 +229,10 @@ impl WorkQueue {
             let lane = self.lanes.get(name);
             lane.is_some_and(|lane| lane.under_way < per_lane)
         });
-        match has_turn {
-            true => Some(Moment::from_nanos(0)),
-            false => self.later.keys().next().map(|(at, _)| *at),
+        if has_turn {
+            Some(Moment::from_nanos(0))
+        } else {
+            self.later.keys().next().map(|(at, _)| *at)
         }
     }
 

@@ -190,12 +190,13 @@ fn invalid(field: &str, reason: impl Into<String>) -> ClocksError {
 }
 
 pub fn check_name(field: &str, name: &str) -> Result<(), ClocksError> {
-    match (1..=MAX_NAME_BYTES).contains(&name.len()) {
-        true => Ok(()),
-        false => Err(invalid(
+    if (1..=MAX_NAME_BYTES).contains(&name.len()) {
+        Ok(())
+    } else {
+        Err(invalid(
             field,
             format!("must be 1 to {MAX_NAME_BYTES} bytes long"),
-        )),
+        ))
     }
 }
 

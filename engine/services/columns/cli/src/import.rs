@@ -247,9 +247,10 @@ impl Import {
                 }
                 other => other.into(),
             })?;
-            match connection.json {
-                true => writeln!(io::stdout(), "{}", String::from_utf8_lossy(&response.body))?,
-                false => report(file, table, &decoded(&response.body)?)?,
+            if connection.json {
+                writeln!(io::stdout(), "{}", String::from_utf8_lossy(&response.body))?;
+            } else {
+                report(file, table, &decoded(&response.body)?)?;
             }
             tables.push(table);
         }

@@ -57,9 +57,12 @@ impl Catalog {
     /// Looks up a table by its schema-qualified name. An exact match wins; otherwise a unique case-insensitive match is
     /// used.
     pub fn lookup(&self, name: &Name) -> Option<(&Name, &Table)> {
-        let is_alike = |left: &str, other: &str| match left.is_ascii() && other.is_ascii() {
-            true => left.eq_ignore_ascii_case(other),
-            false => left.to_lowercase() == other.to_lowercase(),
+        let is_alike = |left: &str, other: &str| {
+            if left.is_ascii() && other.is_ascii() {
+                left.eq_ignore_ascii_case(other)
+            } else {
+                left.to_lowercase() == other.to_lowercase()
+            }
         };
         let mut alike = self.tables().filter(|(other, _)| {
             is_alike(&other.table, &name.table) && is_alike(&other.schema, &name.schema)

@@ -214,9 +214,10 @@ pub fn import_parquet<'a>(
                 }
                 columns.push(column(field, &decode(bytes, chunk.into(), written, None)?)?);
             }
-            match columns.len() == own.len() && columns.iter().all(|column| column.len() == rows) {
-                true => Ok(Batch { rows, columns }),
-                false => Err(unreadable("the columns have different lengths")),
+            if columns.len() == own.len() && columns.iter().all(|column| column.len() == rows) {
+                Ok(Batch { rows, columns })
+            } else {
+                Err(unreadable("the columns have different lengths"))
             }
         });
     Ok((fields, Box::new(batches)))

@@ -51,9 +51,10 @@ pub(crate) fn decode<'a>(
 
 /// Writes the elements of an array with commas between them.
 fn write_all(array: &dyn Arrow, out: &mut Vec<u8>) -> Result<()> {
-    let plain = match is_nested(array.dtype()) {
-        true => None,
-        false => Some((from_arrow(array)?, sql_type(array.dtype())?)),
+    let plain = if is_nested(array.dtype()) {
+        None
+    } else {
+        Some((from_arrow(array)?, sql_type(array.dtype())?))
     };
     for row in 0..array.len() {
         out.extend((row > 0).then_some(b','));

@@ -140,9 +140,10 @@ fn plain_number(text: &str) -> Option<String> {
     let zeros = "0".repeat(exponent.unsigned_abs());
     let digits = format!("{}{fraction}", whole.trim_start_matches('-'));
     let scale = (fraction.len() as isize - exponent).max(0) as usize;
-    let digits = match exponent < 0 {
-        true => zeros + &digits,
-        false => digits + &zeros[fraction.len().min(zeros.len())..],
+    let digits = if exponent < 0 {
+        zeros + &digits
+    } else {
+        digits + &zeros[fraction.len().min(zeros.len())..]
     };
 
     let (whole, fraction) = digits.split_at(digits.len() - scale);

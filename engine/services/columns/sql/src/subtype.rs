@@ -190,9 +190,10 @@ impl SqlType {
     /// Returns the type of an array of these values.
     #[must_use]
     pub fn array(self) -> SqlType {
-        Type::Text.with(match self.subtype.is_oid() {
-            true => Subtype::OidArray,
-            false => Subtype::Array(self.ty),
+        Type::Text.with(if self.subtype.is_oid() {
+            Subtype::OidArray
+        } else {
+            Subtype::Array(self.ty)
         })
     }
 

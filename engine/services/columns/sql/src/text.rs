@@ -160,9 +160,10 @@ impl Value {
 
 fn read_bool(text: &str) -> Option<bool> {
     let is_among = |words: [&str; 6]| words.iter().any(|word| word.eq_ignore_ascii_case(text));
-    match is_among(["true", "t", "yes", "y", "on", "1"]) {
-        true => Some(true),
-        false => is_among(["false", "f", "no", "n", "off", "0"]).then_some(false),
+    if is_among(["true", "t", "yes", "y", "on", "1"]) {
+        Some(true)
+    } else {
+        is_among(["false", "f", "no", "n", "off", "0"]).then_some(false)
     }
 }
 

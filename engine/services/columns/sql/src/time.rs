@@ -165,9 +165,10 @@ pub(crate) fn read_literal(text: &str) -> Option<Written> {
 /// Parses the optional time and time zone after a date.
 pub fn read_after(date: i64, text: &str) -> Option<Written> {
     let mut text = text.trim_start_matches([' ', 'T', 't', ',']);
-    let time = match text.starts_with(|first: char| first.is_ascii_digit()) {
-        true => take_time(&mut text)?,
-        false => 0,
+    let time = if text.starts_with(|first: char| first.is_ascii_digit()) {
+        take_time(&mut text)?
+    } else {
+        0
     };
     let local = date * DAY + time;
     let offset = match text.trim_start() {

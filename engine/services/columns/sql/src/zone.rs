@@ -158,9 +158,10 @@ impl SessionZone {
             return ty.read(text);
         };
         let utc = self.to_utc(local);
-        match ty.holds(utc.into()) {
-            true => Ok(utc.into()),
-            false => Err(ty.out_of_range(text)),
+        if ty.holds(utc.into()) {
+            Ok(utc.into())
+        } else {
+            Err(ty.out_of_range(text))
         }
     }
 

@@ -219,12 +219,15 @@ async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let created = report
         .created
         .iter()
-        .map(|field| match report.untyped.contains(&field.name) {
-            true => ColumnReply {
-                ty: "unknown".into(),
-                ..ColumnReply::of(field, None)
-            },
-            false => ColumnReply::of(field, None),
+        .map(|field| {
+            if report.untyped.contains(&field.name) {
+                ColumnReply {
+                    ty: "unknown".into(),
+                    ..ColumnReply::of(field, None)
+                }
+            } else {
+                ColumnReply::of(field, None)
+            }
         })
         .collect();
     let mut response = json_reply(&ImportReply {

@@ -103,12 +103,13 @@ impl Names {
     /// Finds a user's relation.
     pub fn stored(&self, name: &Name) -> Result<(&Name, &columnar::Table)> {
         let name = self.qualify(name);
-        match is_system(&name.schema) {
-            true => Err(ErrorKind::Invalid.because(format!(
+        if is_system(&name.schema) {
+            Err(ErrorKind::Invalid.because(format!(
                 "tables in schema {} are read-only and have no history",
                 name.schema
-            ))),
-            false => self.catalog.find(&name),
+            )))
+        } else {
+            self.catalog.find(&name)
         }
     }
 

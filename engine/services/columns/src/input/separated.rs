@@ -63,9 +63,10 @@ impl<'a> Separated<'a> {
         } else {
             text
         };
-        match text == self.syntax.null || self.syntax.has_escaped_null && text == "\\N" {
-            true => Cell::Null,
-            false => Cell::Plain(record.add(text)),
+        if text == self.syntax.null || self.syntax.has_escaped_null && text == "\\N" {
+            Cell::Null
+        } else {
+            Cell::Plain(record.add(text))
         }
     }
 

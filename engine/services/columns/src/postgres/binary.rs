@@ -295,9 +295,10 @@ fn array_text(mut fields: Fields<'_>) -> Result<String> {
 /// Reads exactly `length` bytes. The buffer grows only as data arrives.
 pub(crate) fn exactly(input: &mut impl Read, length: usize) -> Result<Vec<u8>> {
     let mut bytes = Vec::with_capacity(length.min(1 << 16));
-    match input.take(length as u64).read_to_end(&mut bytes)? == length {
-        true => Ok(bytes),
-        false => Err(ErrorKind::Value.because("unexpected end of data inside a row")),
+    if input.take(length as u64).read_to_end(&mut bytes)? == length {
+        Ok(bytes)
+    } else {
+        Err(ErrorKind::Value.because("unexpected end of data inside a row"))
     }
 }
 

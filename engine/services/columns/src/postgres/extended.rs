@@ -101,11 +101,12 @@ impl Portal {
 impl Connection {
     /// Rejects another prepared statement or portal if the session has too many.
     pub(super) fn check_room(&self) -> Result<()> {
-        match self.prepared.len().max(self.portals.len()) > MAX_OPEN {
-            true => Err(ErrorKind::Limit.because(format!(
+        if self.prepared.len().max(self.portals.len()) > MAX_OPEN {
+            Err(ErrorKind::Limit.because(format!(
                 "a session can have at most {MAX_OPEN} prepared statements or portals"
-            ))),
-            false => Ok(()),
+            )))
+        } else {
+            Ok(())
         }
     }
 
@@ -345,9 +346,10 @@ impl Connection {
                 .unwrap_or(usize::MAX),
         )
         .await?;
-        match stream.is_over() {
-            true => self.complete(stream.tag, Some(stream.rows - before)),
-            false => self.wire.send(b's', |_| {}),
+        if stream.is_over() {
+            self.complete(stream.tag, Some(stream.rows - before));
+        } else {
+            self.wire.send(b's', |_| {});
         }
         self.portals.insert(
             name.to_owned(),

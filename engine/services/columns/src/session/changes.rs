@@ -266,12 +266,12 @@ impl Session {
             for (name, sequence) in changed {
                 let mut schema = Schema::clone(scene.sequences.names.stored(&name)?.1.schema());
                 schema.details.sequence = Some(sequence);
-                match scene.names.is_temporary(&name) || self.transaction().draft.has_changed(&name)
-                {
-                    true => changes
+                if scene.names.is_temporary(&name) || self.transaction().draft.has_changed(&name) {
+                    changes
                         .effects
-                        .insert(0, Effect::Step(Step::Redefine(name, schema))),
-                    false => shared.step(Step::Redefine(name, schema))?,
+                        .insert(0, Effect::Step(Step::Redefine(name, schema)))
+                } else {
+                    shared.step(Step::Redefine(name, schema))?
                 }
             }
             if !shared.is_empty() {

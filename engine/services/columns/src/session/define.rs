@@ -49,14 +49,13 @@ pub(super) fn new_name(scene: &Scene, name: &Name, lifetime: Lifetime) -> Result
             "a temporary table over HTTP, which has no sessions,",
         ));
     }
-    match [&name.schema, &name.table]
+    if [&name.schema, &name.table]
         .iter()
         .all(|part| (1..=255).contains(&part.len()) && !part.contains('\0'))
     {
-        true => Ok(name),
-        false => {
-            invalid("a table name must be 1 to 255 bytes long and contain no NUL bytes".into())
-        }
+        Ok(name)
+    } else {
+        invalid("a table name must be 1 to 255 bytes long and contain no NUL bytes".into())
     }
 }
 
@@ -89,9 +88,10 @@ pub(super) fn schema_of(
     columns
         .into_iter()
         .try_for_each(|(field, ty)| add_plain(scene, &mut schema, field, ty.subtype))?;
-    match schema.columns.is_empty() {
-        true => Err(ErrorKind::Invalid.because("a table must have at least one column")),
-        false => Ok(schema),
+    if schema.columns.is_empty() {
+        Err(ErrorKind::Invalid.because("a table must have at least one column"))
+    } else {
+        Ok(schema)
     }
 }
 
@@ -290,13 +290,14 @@ impl Definition<'_> {
                 .notices
                 .push("foreign keys and deferrable constraints are not enforced".to_owned()),
         }
-        match self.schema.details.keys.len() > MAX_KEYS
+        if self.schema.details.keys.len() > MAX_KEYS
             || self.schema.details.checks.len() > MAX_CHECKS
         {
-            true => Err(ErrorKind::Limit.because(format!(
+            Err(ErrorKind::Limit.because(format!(
                 "a table can have at most {MAX_KEYS} keys and {MAX_CHECKS} checks"
-            ))),
-            false => Ok(()),
+            )))
+        } else {
+            Ok(())
         }
     }
 

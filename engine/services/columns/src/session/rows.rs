@@ -25,13 +25,14 @@ use std::ops::Range;
 pub(super) fn writable(scene: &Scene, name: &Name) -> Result<Destination> {
     let (name, table) = scene.storage(name)?;
     let view = table.schema().details.view.as_ref();
-    match table.schema().kind() == RelationKind::Table
+    if table.schema().kind() == RelationKind::Table
         || view.is_some_and(|view| view.trigger().is_some())
     {
-        true => Ok(Destination::of((name, table))),
-        false => Err(ErrorKind::Invalid.because(format!(
+        Ok(Destination::of((name, table)))
+    } else {
+        Err(ErrorKind::Invalid.because(format!(
             "cannot change the rows of {name}, because it is not a table"
-        ))),
+        )))
     }
 }
 

@@ -85,9 +85,10 @@ pub struct Crawl {
 
 impl Crawl {
     pub async fn run(self, host: Host, connection: Connection, start: StartCrawler) -> ExitCode {
-        match self.is_remote() {
-            true => self.run_remotely(&host, &connection).await,
-            false => Stopped::exit(self.crawl(&host, &connection, start).await),
+        if self.is_remote() {
+            self.run_remotely(&host, &connection).await
+        } else {
+            Stopped::exit(self.crawl(&host, &connection, start).await)
         }
     }
 
@@ -148,9 +149,12 @@ async fn list(
     job: &CrawlJob,
     connection: &Connection,
 ) -> Result<(), Stopped> {
-    for_each_batch(crawler, job, |pages| match connection.json {
-        true => pages.iter().try_for_each(print_json),
-        false => io::stdout().write_all(Pages::show(&PagesReply { pages, next: None }).as_bytes()),
+    for_each_batch(crawler, job, |pages| {
+        if connection.json {
+            pages.iter().try_for_each(print_json)
+        } else {
+            io::stdout().write_all(Pages::show(&PagesReply { pages, next: None }).as_bytes())
+        }
     })
     .await
 }

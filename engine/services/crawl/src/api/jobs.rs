@@ -70,14 +70,15 @@ async fn find(context: &RequestContext<'_>, id: &str) -> Result<Option<CrawlJob>
 /// Rejects a command for a job before it would bootstrap the Raft group. The job itself may be missing: a retry after its
 /// deletion must still get the original response.
 async fn require_group(context: &RequestContext<'_>, id: &str) -> Result<(), Problem> {
-    match CrawlHandle::of(context.parts)?
+    if CrawlHandle::of(context.parts)?
         .group
         .founder
         .is_founded()
         .await?
     {
-        true => Ok(()),
-        false => Err(CrawlError::NoJob(id.to_owned()).into()),
+        Ok(())
+    } else {
+        Err(CrawlError::NoJob(id.to_owned()).into())
     }
 }
 

@@ -89,13 +89,14 @@ async fn start(context: RequestContext<'_>, request: StartRequest) -> HandlerRes
     }
 
     let command = Command::Start(serde_json::to_string(&options).expect("options encode"));
-    match request.render || options.index.is_some() {
-        true => Ok(job_reply(
+    if request.render || options.index.is_some() {
+        Ok(job_reply(
             handle
                 .run(context.caller(), command, Some(request.render))
                 .await?,
-        )),
-        false => change(&context, command).await,
+        ))
+    } else {
+        change(&context, command).await
     }
 }
 

@@ -83,9 +83,12 @@ fn filter(text: &str, ignore_case: bool) -> impl Fn(&Entry) -> bool + use<> {
     } else {
         text.to_owned()
     };
-    move |entry| match ignore_case {
-        true => entry.url.to_lowercase().contains(&text),
-        false => entry.url.contains(&text),
+    move |entry| {
+        if ignore_case {
+            entry.url.to_lowercase().contains(&text)
+        } else {
+            entry.url.contains(&text)
+        }
     }
 }
 

@@ -60,9 +60,12 @@ impl Definition<'_> {
 
     fn to_json(&self, has_similarity: bool) -> Value {
         let short = |analyzer: &str| json!({"type": "text", "analyzer": analyzer});
-        let long = |analyzer: &str| match has_similarity {
-            true => json!({"type": "text", "analyzer": analyzer, "similarity": "crawl"}),
-            false => short(analyzer),
+        let long = |analyzer: &str| {
+            if has_similarity {
+                json!({"type": "text", "analyzer": analyzer, "similarity": "crawl"})
+            } else {
+                short(analyzer)
+            }
         };
         let mut settings = json!({
             "query": {"default_field": DEFAULT_FIELDS},

@@ -113,9 +113,12 @@ pub(super) fn location(head: &Head) -> String {
         .headers
         .get("location")
         .map_or(&[][..], |value| value.as_bytes());
-    let escaped = |byte: &u8| match byte.is_ascii() {
-        true => char::from(*byte).to_string(),
-        false => format!("%{byte:02X}"),
+    let escaped = |byte: &u8| {
+        if byte.is_ascii() {
+            char::from(*byte).to_string()
+        } else {
+            format!("%{byte:02X}")
+        }
     };
     bytes.iter().map(escaped).collect()
 }
@@ -132,9 +135,10 @@ fn modified(head: &Head) -> Option<i64> {
 
 /// Returns the end of the day or second that a sitemap's `lastmod` names, in milliseconds, unless it is in the future.
 fn changed_by(lastmod: &str, now: i64) -> Option<i64> {
-    let (start, length) = match lastmod.contains('T') {
-        true => (lastmod.parse::<jiff::Timestamp>(), 1_000),
-        false => (format!("{lastmod}T00:00Z").parse(), 86_400_000),
+    let (start, length) = if lastmod.contains('T') {
+        (lastmod.parse::<jiff::Timestamp>(), 1_000)
+    } else {
+        (format!("{lastmod}T00:00Z").parse(), 86_400_000)
     };
     Some(start.ok()?.as_millisecond())
         .filter(|start| *start <= now)
@@ -336,9 +340,10 @@ impl<'a> Reading<'a> {
         }
         (self.depth, self.trail.redirects) =
             (self.entry.depth, self.trail.redirects.saturating_add(1));
-        match self.trail.redirects > REDIRECTS {
-            true => self.note(Note::TrapRedirects, &target),
-            false => drop(self.follow(url, self.kind())),
+        if self.trail.redirects > REDIRECTS {
+            self.note(Note::TrapRedirects, &target);
+        } else {
+            drop(self.follow(url, self.kind()));
         }
         Visit::Redirected(target)
     }
@@ -605,9 +610,10 @@ impl<'a> Reading<'a> {
         if !options.follow_traps {
             self.drop_multiplying_links(&mut page, url, facts.digest);
         }
-        match self.trail.alike >= ALIKE && !options.follow_traps {
-            true => self.note(Note::TrapAlike, url.as_str()),
-            false => self.page_links(&page),
+        if self.trail.alike >= ALIKE && !options.follow_traps {
+            self.note(Note::TrapAlike, url.as_str());
+        } else {
+            self.page_links(&page);
         }
         if options.index.is_some() {
             self.index_page(head, &page, &facts, digest);

@@ -180,13 +180,14 @@ async fn reconcile(session: &Session, job: &Job) -> Result<Vec<ExtendedCommand>,
         job: job.number,
         urls: urls.to_vec(),
     };
-    Ok(match missing.is_empty() {
-        true => vec![ExtendedCommand::Indexed {
+    Ok(if missing.is_empty() {
+        vec![ExtendedCommand::Indexed {
             job: job.number,
             version: job.version,
             kept: retained,
-        }],
-        false => missing.chunks(4 * CHUNK).map(refetch).collect(),
+        }]
+    } else {
+        missing.chunks(4 * CHUNK).map(refetch).collect()
     })
 }
 

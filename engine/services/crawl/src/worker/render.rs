@@ -116,16 +116,15 @@ impl Renderer<'_> {
             ));
         }
         let other;
-        let robots = match is_own {
-            true => self.robots,
-            false => {
-                other = robots::rules_of_other(visit, url)
-                    .await
-                    .ok_or(NotRendered::Stopped)?;
-                match &other {
-                    Ok(robots) => robots,
-                    Err(error) => return Ok(Err(error.clone())),
-                }
+        let robots = if is_own {
+            self.robots
+        } else {
+            other = robots::rules_of_other(visit, url)
+                .await
+                .ok_or(NotRendered::Stopped)?;
+            match &other {
+                Ok(robots) => robots,
+                Err(error) => return Ok(Err(error.clone())),
             }
         };
         if !rules.options.ignore_robots && !robots.allows(path_and_query(url)) {
@@ -170,11 +169,12 @@ impl Renderer<'_> {
             Err(error) => error.to_string(),
         };
         // The content would be missing, and the page would replace its last complete version.
-        match is_own {
-            true => Err(NotRendered::Transient(format!(
+        if is_own {
+            Err(NotRendered::Transient(format!(
                 "{url}, which the page needs: {error}"
-            ))),
-            false => Ok(Err(error)),
+            )))
+        } else {
+            Ok(Err(error))
         }
     }
 }

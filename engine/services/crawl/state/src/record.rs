@@ -294,14 +294,14 @@ impl<'a> Recording<'a> {
             Some(after)
         } else {
             entry.attempts = 0;
-            match is_nothing {
-                true => self
-                    .job
+            if is_nothing {
+                self.job
                     .told
                     .options
                     .revisit
-                    .map(|span| span.millis() * SLOWEST),
-                false => self.keep(&mut entry, visited)?,
+                    .map(|span| span.millis() * SLOWEST)
+            } else {
+                self.keep(&mut entry, visited)?
             }
         };
         let (state, rank) = after.map_or((DONE, 0), |after| (SCHEDULED, self.now + after));

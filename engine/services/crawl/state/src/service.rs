@@ -80,11 +80,12 @@ pub(crate) fn saved(change: &Change<'_>, job: &Job) -> Applied {
 }
 
 fn make_room(change: &Change<'_>) -> Result<(), Fault<CrawlError>> {
-    match Job::running(**change)?.len() < RUNNING {
-        true => Ok(()),
-        false => Err(Fault::Refused(CrawlError::NotNow(format!(
+    if Job::running(**change)?.len() < RUNNING {
+        Ok(())
+    } else {
+        Err(Fault::Refused(CrawlError::NotNow(format!(
             "the limit of {RUNNING} running jobs is reached: pause or delete one"
-        )))),
+        ))))
     }
 }
 

@@ -286,9 +286,10 @@ fn around(text: &str, is_first: bool, is_last: bool) -> String {
     } else {
         &text[end.map_or(0, |(at, _)| at)..]
     };
-    match head.len() + tail.len() < text.len() {
-        true => format!("{head} … {tail}"),
-        false => text.to_owned(),
+    if head.len() + tail.len() < text.len() {
+        format!("{head} … {tail}")
+    } else {
+        text.to_owned()
     }
 }
 

@@ -179,9 +179,10 @@ fn design(file: &Path) -> Result<Design, Failure> {
 
 fn power(plan: &Path, connection: &Connection) -> Result<(), Failure> {
     let sizing = Sizing::of(&design(plan)?).map_err(|reason| about(plan, reason))?;
-    Ok(match connection.json {
-        true => print_json(&sizing),
-        false => io::stdout().write_all(sizing.text().as_bytes()),
+    Ok(if connection.json {
+        print_json(&sizing)
+    } else {
+        io::stdout().write_all(sizing.text().as_bytes())
     }?)
 }
 

@@ -217,9 +217,10 @@ impl Analyzer<'_> {
     /// Evaluates the confidence sequence. Planned sizes count the units of all arms, whereas a difference counts only
     /// its own units or clusters.
     fn sequence(&self, look: &Look, difference: &Difference, alpha: f64) -> Test {
-        let part = match self.planned.is_some() || self.design.plan.cluster.is_some() {
-            true => difference.count as f64 / look.units() as f64,
-            false => 1.0,
+        let part = if self.planned.is_some() || self.design.plan.cluster.is_some() {
+            difference.count as f64 / look.units() as f64
+        } else {
+            1.0
         };
         difference.sequence(alpha, self.tuning() * part)
     }

@@ -108,33 +108,30 @@ pub(crate) fn buckets(factor: &Factor) -> Vec<u32> {
 }
 
 fn factors(plan: &Plan) -> Result<Vec<Factor>, String> {
-    let (factors, field) = match plan.factors.is_empty() {
-        true => {
-            let (variants, flag) = (plan.variants.clone(), plan.flag.clone());
-            (
-                vec![Factor {
-                    name: String::new(),
-                    variants,
-                    flag,
-                }],
-                "variants",
-            )
-        }
-        false => {
-            let is_standalone = plan.variants.is_empty() && plan.flag.is_none();
-            require(
-                is_standalone,
-                "factors",
-                "set `variants` and `flag` on each factor, not on the plan",
-            )?;
-            require(
-                plan.factors.len() > 1,
-                "factors",
-                "specify at least two, or use `variants` instead",
-            )?;
-            check_names(plan.factors.iter().map(|factor| &factor.name), "factors")?;
-            (plan.factors.clone(), "factors")
-        }
+    let (factors, field) = if plan.factors.is_empty() {
+        let (variants, flag) = (plan.variants.clone(), plan.flag.clone());
+        (
+            vec![Factor {
+                name: String::new(),
+                variants,
+                flag,
+            }],
+            "variants",
+        )
+    } else {
+        let is_standalone = plan.variants.is_empty() && plan.flag.is_none();
+        require(
+            is_standalone,
+            "factors",
+            "set `variants` and `flag` on each factor, not on the plan",
+        )?;
+        require(
+            plan.factors.len() > 1,
+            "factors",
+            "specify at least two, or use `variants` instead",
+        )?;
+        check_names(plan.factors.iter().map(|factor| &factor.name), "factors")?;
+        (plan.factors.clone(), "factors")
     };
     check_names(factors.iter().flat_map(|factor| &factor.flag), "flag")?;
     let mut arms = 1;
@@ -484,14 +481,14 @@ impl Design {
     }
 
     pub(crate) fn arm_of(&self, exposure: &holdfast_events::Row<'_>) -> Result<usize, String> {
-        match self.plan.cluster.is_some() && exposure.cluster.is_none() {
-            true => Err(
+        if self.plan.cluster.is_some() && exposure.cluster.is_none() {
+            Err(
                 "the plan randomizes by cluster, but the `cluster` column is missing or empty"
                     .to_owned(),
-            ),
-            false => self
-                .arm(exposure.name)
-                .or_else(|error| self.numbered_arm(exposure.name).ok_or(error)),
+            )
+        } else {
+            self.arm(exposure.name)
+                .or_else(|error| self.numbered_arm(exposure.name).ok_or(error))
         }
     }
 

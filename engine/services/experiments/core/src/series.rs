@@ -219,9 +219,10 @@ impl Reading<'_> {
             } else {
                 self.window
             };
-        match over > self.schedule.last {
-            true => self.open,
-            false => ((over - self.schedule.origin - 1) / self.schedule.every) as usize,
+        if over > self.schedule.last {
+            self.open
+        } else {
+            ((over - self.schedule.origin - 1) / self.schedule.every) as usize
         }
     }
 

@@ -43,9 +43,10 @@ pub(crate) fn signed(value: f64) -> String {
 
 pub(crate) fn percent(share: f64) -> String {
     let digits = number(100.0 * share);
-    match digits.contains('.') && !digits.contains('e') {
-        true => format!("{} %", digits.trim_end_matches('0').trim_end_matches('.')),
-        false => format!("{digits} %"),
+    if digits.contains('.') && !digits.contains('e') {
+        format!("{} %", digits.trim_end_matches('0').trim_end_matches('.'))
+    } else {
+        format!("{digits} %")
     }
 }
 

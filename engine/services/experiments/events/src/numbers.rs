@@ -150,10 +150,11 @@ pub fn of_json(number: &str) -> Result<f64, String> {
 
 #[inline]
 fn within_bounds(value: f64, cell: &str) -> Result<f64, String> {
-    match value.abs() <= MAX_VALUE {
+    if value.abs() <= MAX_VALUE {
         // Adding 0 normalizes -0 to 0.
-        true => Ok(value + 0.0),
-        false => Err(format!("{} is out of range (±{MAX_VALUE:e})", quote(cell))),
+        Ok(value + 0.0)
+    } else {
+        Err(format!("{} is out of range (±{MAX_VALUE:e})", quote(cell)))
     }
 }
 
@@ -228,9 +229,10 @@ fn spelled(cell: &str) -> Option<(Reading, String)> {
     // Machine-written floats have more digits and larger exponents than a monetary amount.
     let is_float = cell.len() > 15 || cell.contains(['e', 'E']);
     if is_float && let Ok(value) = cell.parse::<f64>() {
-        let reading = match cell.contains('.') {
-            true => Reading::Marked(value, Mark::Point),
-            false => Reading::Whole(value),
+        let reading = if cell.contains('.') {
+            Reading::Marked(value, Mark::Point)
+        } else {
+            Reading::Whole(value)
         };
         return Some((reading, String::new()));
     }
@@ -240,9 +242,10 @@ fn spelled(cell: &str) -> Option<(Reading, String)> {
     }
     let read = |mark| figure.value(Some(mark))?.to_string().parse::<f64>().ok();
     let (point, comma) = (read(Mark::Point)?, read(Mark::Comma)?);
-    let reading = match point == comma {
-        true => only_mark(cell, point),
-        false => Reading::Open { point, comma },
+    let reading = if point == comma {
+        only_mark(cell, point)
+    } else {
+        Reading::Open { point, comma }
     };
     Some((reading, figure.label))
 }

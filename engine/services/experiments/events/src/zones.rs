@@ -91,9 +91,10 @@ impl HeaderZone {
         let is_local = ["local", "lokal", "ortszeit"]
             .iter()
             .any(|word| lower.contains(word));
-        match is_abbreviation || is_local || is_named("IST|CST|BST") {
-            true => HeaderZone::Unclear(text.to_owned()),
-            false => HeaderZone::None,
+        if is_abbreviation || is_local || is_named("IST|CST|BST") {
+            HeaderZone::Unclear(text.to_owned())
+        } else {
+            HeaderZone::None
         }
     }
 }

@@ -106,9 +106,10 @@ struct Reader<'a> {
 impl<'a> Reader<'a> {
     fn push(&mut self, when: Condition<'a>, then: Then<'a>) -> Result<(), Unsupported> {
         self.cases.push(Case { when, then });
-        match self.cases.len() > MAX_CASES {
-            true => Err(format!("the rules have more than {MAX_CASES} cases")),
-            false => Ok(()),
+        if self.cases.len() > MAX_CASES {
+            Err(format!("the rules have more than {MAX_CASES} cases"))
+        } else {
+            Ok(())
         }
     }
 

@@ -188,9 +188,10 @@ impl<'t> Compiler<'t> {
     fn node(&mut self, rule: &'t RawValue) -> Result<Node, Broken> {
         self.depth += 1;
         self.deepest = self.deepest.max(self.depth);
-        let node = match self.depth > MAX_DEPTH {
-            true => Err(self.fault(rule, too_deep())),
-            false => self.read(rule),
+        let node = if self.depth > MAX_DEPTH {
+            Err(self.fault(rule, too_deep()))
+        } else {
+            self.read(rule)
         };
         self.depth -= 1;
         node
@@ -325,9 +326,10 @@ impl<'t> Compiler<'t> {
         arguments: &[&'t RawValue],
         make: impl FnOnce(Box<[Node]>) -> Node,
     ) -> Result<Node, Broken> {
-        match arguments.len() < min {
-            true => Err(self.fault(raw, format!("requires at least {min} arguments"))),
-            false => Ok(make(self.parts(arguments)?)),
+        if arguments.len() < min {
+            Err(self.fault(raw, format!("requires at least {min} arguments")))
+        } else {
+            Ok(make(self.parts(arguments)?))
         }
     }
 
@@ -409,9 +411,10 @@ impl<'t> Compiler<'t> {
             _ => return self.nothing(raw, "requires a string and a prefix or suffix"),
         };
         let is_text = |part: &Node| !matches!(part, Node::Value(value) if !value.is_string());
-        match parts.iter().all(is_text) {
-            true => Ok(Node::Affix(side, Box::new(parts))),
-            false => self.nothing(raw, "requires string arguments"),
+        if parts.iter().all(is_text) {
+            Ok(Node::Affix(side, Box::new(parts)))
+        } else {
+            self.nothing(raw, "requires string arguments")
         }
     }
 
@@ -531,9 +534,10 @@ impl<'t> Compiler<'t> {
             Some(Shared::Reading) => Err(format!("shared rule `{name}` refers to itself")),
             Some(Shared::Read(index, height)) => {
                 self.deepest = self.deepest.max(self.depth + height);
-                match self.depth + height > MAX_DEPTH {
-                    true => Err(too_deep()),
-                    false => Ok(index),
+                if self.depth + height > MAX_DEPTH {
+                    Err(too_deep())
+                } else {
+                    Ok(index)
                 }
             }
             Some(Shared::Unread(_)) if self.outer_depth + self.depth > MAX_DEPTH => Err(too_deep()),

@@ -117,9 +117,10 @@ impl<'t> Reader<'t> {
             let raw = raw.map_or(flags, |(_, flag)| *flag);
             return Err(self.fault(raw, format!("flags.{name}"), "duplicate key"));
         }
-        match named.0.len() > MAX_FLAGS {
-            true => Err(self.fault(flags, "flags", format!("has more than {MAX_FLAGS} flags"))),
-            false => Ok(named.0),
+        if named.0.len() > MAX_FLAGS {
+            Err(self.fault(flags, "flags", format!("has more than {MAX_FLAGS} flags")))
+        } else {
+            Ok(named.0)
         }
     }
 

@@ -274,9 +274,10 @@ impl<'a> Run<'a, '_> {
             Node::Merge(parts) => {
                 let mut merged = Vec::new();
                 for value in self.all(parts, data)? {
-                    match value.is_list() {
-                        true => merged.extend(value.items().iter().cloned()),
-                        false => merged.push(value),
+                    if value.is_list() {
+                        merged.extend(value.items().iter().cloned());
+                    } else {
+                        merged.push(value);
                     }
                     self.spend(merged.len())?;
                 }
@@ -434,9 +435,10 @@ impl<'a> Run<'a, '_> {
         let mut missing = Vec::new();
         let mut known = 0.0;
         for names in self.all(names, data)? {
-            let names = match names.is_list() {
-                true => names.items().into_owned(),
-                false => vec![names],
+            let names = if names.is_list() {
+                names.items().into_owned()
+            } else {
+                vec![names]
             };
             for name in names {
                 self.spend(1)?;
@@ -445,15 +447,17 @@ impl<'a> Run<'a, '_> {
                     Val::Text(text) => text.is_empty(),
                     _ => false,
                 };
-                match is_missing {
-                    true => missing.push(name),
-                    false => known += 1.0,
+                if is_missing {
+                    missing.push(name)
+                } else {
+                    known += 1.0;
                 }
             }
         }
-        Ok(match enough.is_some_and(|enough| known >= enough) {
-            true => Val::List(Vec::new()),
-            false => Val::List(missing),
+        Ok(if enough.is_some_and(|enough| known >= enough) {
+            Val::List(Vec::new())
+        } else {
+            Val::List(missing)
         })
     }
 

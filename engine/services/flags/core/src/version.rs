@@ -63,9 +63,12 @@ pub(crate) fn read(text: &str) -> Option<Version> {
     if let Ok(version) = Version::parse(text) {
         return Some(version);
     }
-    let number = |text: &str| match text.bytes().all(|byte| byte.is_ascii_digit()) {
-        true => text.parse().ok(),
-        false => None,
+    let number = |text: &str| {
+        if text.bytes().all(|byte| byte.is_ascii_digit()) {
+            text.parse().ok()
+        } else {
+            None
+        }
     };
     let (major, minor) = text.split_once('.').unwrap_or((text, "0"));
     Some(Version::new(number(major)?, number(minor)?, 0))

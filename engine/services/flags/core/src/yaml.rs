@@ -90,9 +90,10 @@ impl Writer {
                         "merge keys (`<<`) are not supported: list the fields explicitly, or use an alias for the whole value",
                     ));
                 }
-                let scalar = match is_name {
-                    true => Some(Scalar::String(text)),
-                    false => Scalar::parse_from_cow_and_metadata(text, style, tag.as_ref()),
+                let scalar = if is_name {
+                    Some(Scalar::String(text))
+                } else {
+                    Scalar::parse_from_cow_and_metadata(text, style, tag.as_ref())
                 };
                 let value = match scalar {
                     Some(Scalar::Null) => json!(null),
@@ -130,12 +131,13 @@ impl Writer {
             }
             Event::Nothing | Event::StreamStart | Event::StreamEnd | Event::DocumentEnd => {}
         }
-        match self.json.len() > MAX_BYTES {
-            true => Err(fault(
+        if self.json.len() > MAX_BYTES {
+            Err(fault(
                 line,
                 format!("the file expands to more than {MAX_BYTES} bytes of JSON"),
-            )),
-            false => Ok(()),
+            ))
+        } else {
+            Ok(())
         }
     }
 

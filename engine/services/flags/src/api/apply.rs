@@ -231,9 +231,10 @@ pub(super) async fn or_replay(
 }
 
 pub(super) fn show_apply(reply: &InForceReply) -> String {
-    let mut text = match reply.is_new {
-        true => format!("version {} of `{}` is active", reply.version, reply.set),
-        false => format!("`{}` is unchanged at version {}", reply.set, reply.version),
+    let mut text = if reply.is_new {
+        format!("version {} of `{}` is active", reply.version, reply.set)
+    } else {
+        format!("`{}` is unchanged at version {}", reply.set, reply.version)
     };
     let _ = writeln!(text, ": {} flags", reply.count);
     if !reply.switched_on.is_empty() {
@@ -252,14 +253,12 @@ pub(super) fn show_apply(reply: &InForceReply) -> String {
 
 pub(super) fn check_name(set: &str) -> Result<(), Problem> {
     let is_right = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
-    match (1..=MAX_SET_BYTES).contains(&set.len()) && set.bytes().all(is_right) {
-        true => Ok(()),
-        false => {
-            let detail = format!(
-                "set: must consist of 1 to {MAX_SET_BYTES} letters, digits, `-`, `_` or `.`"
-            );
-            Err(Problem::bad_request(detail).with("field", "set"))
-        }
+    if (1..=MAX_SET_BYTES).contains(&set.len()) && set.bytes().all(is_right) {
+        Ok(())
+    } else {
+        let detail =
+            format!("set: must consist of 1 to {MAX_SET_BYTES} letters, digits, `-`, `_` or `.`");
+        Err(Problem::bad_request(detail).with("field", "set"))
     }
 }
 
@@ -271,14 +270,15 @@ pub(super) async fn check_unprotected(
     let name = set.to_owned();
     let read = move |reader: Reader<'_>| is_protected(reader, &name);
     let is_protected = context.backend.read_tables(Consistency::Linearizable, read);
-    match is_protected.await? {
-        true => Err(Problem::new(
+    if is_protected.await? {
+        Err(Problem::new(
             P::WrongStatus,
             format!(
                 "flag set `{set}` is protected: create a draft with `engine flags propose FILE` and have another user approve it"
             ),
-        )),
-        false => Ok(()),
+        ))
+    } else {
+        Ok(())
     }
 }
 
@@ -358,9 +358,10 @@ async fn apply(
     // Read-your-writes on this node. If the refresh fails, the next read reports the error.
     let _ = live(context.parts).set(&set, Some(version)).await;
     // A replay returns the original version, while `flags` may derive from a later one.
-    let flags = match proposed.replayed {
-        true => read_stored(&find(context, &set, Some(version)).await?.definition)?.1,
-        false => flags,
+    let flags = if proposed.replayed {
+        read_stored(&find(context, &set, Some(version)).await?.definition)?.1
+    } else {
+        flags
     };
     let reply = InForceReply {
         set,

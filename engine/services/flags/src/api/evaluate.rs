@@ -118,12 +118,13 @@ async fn evaluate(
     }
     let context = Value::Object(context);
     let time = live(request_context.parts).time();
-    let (evaluation, steps) = match with_steps {
-        true => set.explain(&request.flag, &context, time),
-        false => (
+    let (evaluation, steps) = if with_steps {
+        set.explain(&request.flag, &context, time)
+    } else {
+        (
             live(request_context.parts).expose(&set, &request.flag, &context),
             Vec::new(),
-        ),
+        )
     };
     if let Some((ErrorCode::FlagNotFound, detail)) = evaluation.error {
         return Err(Problem::new(P::NotFound, detail));

@@ -137,9 +137,10 @@ impl Service for Drafts {
             }
             Command::Protect { set, is_protected } => {
                 change.concerns(format!("flag set {set}"));
-                let statement = match is_protected {
-                    true => "INSERT OR IGNORE INTO flag_protected_sets (set_name) VALUES (?1)",
-                    false => "DELETE FROM flag_protected_sets WHERE set_name = ?1",
+                let statement = if is_protected {
+                    "INSERT OR IGNORE INTO flag_protected_sets (set_name) VALUES (?1)"
+                } else {
+                    "DELETE FROM flag_protected_sets WHERE set_name = ?1"
                 };
                 change.execute(statement, params![set])?;
                 Ok(Outcome::Done)
@@ -153,9 +154,10 @@ fn approve(change: &mut Change<'_>, draft: u64, by: &str) -> Result<Outcome, Fau
     if found.author == by && is_protected(**change, &found.set)? {
         return Err(Fault::Refused(DraftError::OwnDraft));
     }
-    let author = match found.author == by {
-        true => found.author,
-        false => format!("{}, approved by {by}", found.author),
+    let author = if found.author == by {
+        found.author
+    } else {
+        format!("{}, approved by {by}", found.author)
     };
     let new = New {
         set: &found.set,

@@ -362,13 +362,15 @@ fn official_providers_give_the_right_results() {
     let port = engine.port.to_string();
     let evaluate = |is_python: bool, face: &str, cases: &[Value]| {
         let file = write(directory.path(), "cases.json", &json!(cases).to_string());
-        let mut command = match is_python {
-            true => Command::new(python.join("bin/python3")),
-            false => Command::new("node"),
+        let mut command = if is_python {
+            Command::new(python.join("bin/python3"))
+        } else {
+            Command::new("node")
         };
-        match is_python {
-            true => command.arg(scripts.join("providers.py")),
-            false => command.arg(scripts.join("providers.mjs")).arg(&node),
+        if is_python {
+            command.arg(scripts.join("providers.py"));
+        } else {
+            command.arg(scripts.join("providers.mjs")).arg(&node);
         };
         let output = command
             .args([face, &port, &file])

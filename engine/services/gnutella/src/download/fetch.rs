@@ -135,13 +135,14 @@ impl Fetcher {
             Some(connection) => connection,
             None => connect(&self.shared, &self.source).await?,
         };
-        let target = match self.requests_by_name {
-            true => format!(
+        let target = if self.requests_by_name {
+            format!(
                 "/get/{}/{}",
                 self.source.index,
                 percent_encode(self.source.name.as_bytes()).replace('/', "%2F")
-            ),
-            false => format!("/uri-res/N2R?{}", self.hash.urn()),
+            )
+        } else {
+            format!("/uri-res/N2R?{}", self.hash.urn())
         };
         let request = Request::get(target)
             .header(header::HOST, self.source.address.to_string())

@@ -120,9 +120,10 @@ fn read_version(
 ) -> io::Result<Bytes> {
     let check = |disk: &mut dyn Disk| {
         let found = disk.describe(path)?;
-        match expected.is_none_or(|expected| expected == found) {
-            true => Ok(()),
-            false => Err(io::Error::other("the file has changed")),
+        if expected.is_none_or(|expected| expected == found) {
+            Ok(())
+        } else {
+            Err(io::Error::other("the file has changed"))
         }
     };
     // The first check avoids opening symbolic links and pipes. The second detects a write during the read.

@@ -180,9 +180,10 @@ fn a_download_resumes_after_a_restart_and_repairs_what_the_disk_lost() {
     let (limit, own) = (Arc::new(AtomicUsize::new(5 * CHUNK)), file.clone());
     let served_limit = limit.clone();
     let _front = world.front("front", &hub, &file, move |start, end| {
-        match end <= served_limit.load(SeqCst) {
-            true => part(&own, start, end),
-            false => Vec::new(),
+        if end <= served_limit.load(SeqCst) {
+            part(&own, start, end)
+        } else {
+            Vec::new()
         }
     });
     let node = world.leaf("node", &hub, |_| {});

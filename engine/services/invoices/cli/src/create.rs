@@ -184,9 +184,10 @@ impl Create {
             }
             None => client.ask::<api::Create>(&draft).await?,
         };
-        Ok(match connection.json {
-            true => print_json(&invoice),
-            false => io::stdout().write_all(api::Create::show(&invoice).as_bytes()),
+        Ok(if connection.json {
+            print_json(&invoice)
+        } else {
+            io::stdout().write_all(api::Create::show(&invoice).as_bytes())
         }?)
     }
 }

@@ -267,20 +267,20 @@ fn print_verdict(file: &Path, verdict: &Verdict) -> io::Result<()> {
 
 fn read(file: &Path, connection: &Connection) -> Result<(), Failure> {
     let bytes = contents(file)?;
-    Ok(match connection.json {
-        true => print_json(&render::read(&bytes).map_err(about(file))?),
-        false => {
-            io::stdout().write_all(&render::convert(&bytes, Format::Text).map_err(about(file))?)
-        }
+    Ok(if connection.json {
+        print_json(&render::read(&bytes).map_err(about(file))?)
+    } else {
+        io::stdout().write_all(&render::convert(&bytes, Format::Text).map_err(about(file))?)
     }?)
 }
 
 async fn import(file: &Path, host: &Host, connection: &Connection) -> Result<(), Failure> {
     let reply: StatementReply =
         holdfast_cli::upload::upload(host, connection, file, ImportStatement::PATH, &[]).await?;
-    Ok(match connection.json {
-        true => print_json(&reply),
-        false => io::stdout().write_all(reply.text().as_bytes()),
+    Ok(if connection.json {
+        print_json(&reply)
+    } else {
+        io::stdout().write_all(reply.text().as_bytes())
     }?)
 }
 
@@ -300,8 +300,9 @@ async fn set_logo(
         .await?
         .once(upload(Method::PUT, LOGO_PATH, bytes))
         .await?;
-    Ok(match connection.json {
-        true => print_json(&json!({"logo": file})),
-        false => writeln!(io::stdout(), "done"),
+    Ok(if connection.json {
+        print_json(&json!({"logo": file}))
+    } else {
+        writeln!(io::stdout(), "done")
     }?)
 }

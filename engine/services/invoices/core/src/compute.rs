@@ -281,13 +281,14 @@ fn spread(reduction: &Reduction, lines: &[Line]) -> Result<Vec<Adjustment>, TooL
     let mut parts = Vec::new();
     for ((tax, base), amount) in bases.values().zip(allocate(total.amount, &weights)) {
         // A percentage of a negative amount is negative, which allocation cannot produce.
-        let part = match is_mixed {
-            true => adjustment(reduction, *base)?,
-            false => Adjustment {
+        let part = if is_mixed {
+            adjustment(reduction, *base)?
+        } else {
+            Adjustment {
                 amount,
                 base: total.base.map(|_| *base),
                 ..total.clone()
-            },
+            }
         };
         let tax = Some((*tax).clone());
         parts.extend((part.amount != 0).then_some(Adjustment { tax, ..part }));

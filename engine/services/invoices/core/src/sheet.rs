@@ -427,9 +427,10 @@ fn price_for(row: &Row, total: Number, decimals: u32) -> Option<Number> {
     let before = total
         .0
         .checked_add(row.discount_amount.unwrap_or_default().0)?;
-    let exact = match before.is_zero() {
-        true => Decimal::ZERO,
-        false => before.checked_div(row.quantity.0.checked_mul(remaining_fraction(row))?)?,
+    let exact = if before.is_zero() {
+        Decimal::ZERO
+    } else {
+        before.checked_div(row.quantity.0.checked_mul(remaining_fraction(row))?)?
     };
     let mut prices =
         (decimals..=MAX_PRICE_DECIMALS).map(|decimals| Number(rounded(exact, decimals)));

@@ -263,9 +263,10 @@ pub(crate) fn rate(tax: &Tax) -> Option<Number> {
 
 /// Returns the reason for an exemption and its code, if the category allows them (BR-S-10, BR-Z-10).
 pub(crate) fn exemption(tax: &Tax) -> (Option<&str>, Option<&str>) {
-    match tax.category.has_rate() || tax.category == Category::Zero {
-        true => (None, None),
-        false => (tax.reason.as_deref(), tax.reason_code.as_deref()),
+    if tax.category.has_rate() || tax.category == Category::Zero {
+        (None, None)
+    } else {
+        (tax.reason.as_deref(), tax.reason_code.as_deref())
     }
 }
 
@@ -309,9 +310,10 @@ pub(crate) fn read_quantity_and_price(
         }
         _ => stated,
     };
-    Ok(match price < Number::ZERO {
-        true => (-quantity, -price),
-        false => (quantity, price),
+    Ok(if price < Number::ZERO {
+        (-quantity, -price)
+    } else {
+        (quantity, price)
     })
 }
 

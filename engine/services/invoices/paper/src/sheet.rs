@@ -464,9 +464,10 @@ impl<'a> Author<'a> {
 
     /// Labels a discount or a charge with its percentage, and with its VAT if the document has several rates.
     fn adjustment(&self, adjustment: &Adjustment) -> Sum {
-        let usual = match adjustment.is_charge {
-            true => self.words.charge,
-            false => self.words.discount,
+        let usual = if adjustment.is_charge {
+            self.words.charge
+        } else {
+            self.words.discount
         };
         let mut label = adjustment.reason.as_deref().unwrap_or(usual).to_owned();
         if let Some(percent) = adjustment.percent {
@@ -524,9 +525,10 @@ impl<'a> Author<'a> {
         let mut sums = Vec::new();
         if !document.adjustments.is_empty() {
             let gross = document.lines.iter().filter_map(|line| line.gross);
-            let subtotal = match self.is_gross {
-                true => gross.fold(0, |sum: i64, line| sum.saturating_add(line.amount)),
-                false => totals.lines,
+            let subtotal = if self.is_gross {
+                gross.fold(0, |sum: i64, line| sum.saturating_add(line.amount))
+            } else {
+                totals.lines
             };
             sums.push(self.sum(words.subtotal, subtotal, Emphasis::Step));
             sums.extend(

@@ -353,8 +353,9 @@ async fn handle_assign(
     context: RequestContext<'_>,
     AssignRequest { id, invoices }: AssignRequest,
 ) -> HandlerResult<BankLine> {
-    match invoices.is_empty() {
-        true => Err(Problem::bad_request("`invoices` must not be empty")),
-        false => assign(context, id, invoices).await,
+    if invoices.is_empty() {
+        Err(Problem::bad_request("`invoices` must not be empty"))
+    } else {
+        assign(context, id, invoices).await
     }
 }

@@ -126,9 +126,10 @@ impl Record<'_> {
             (Some(json), None) if !json.starts_with('"') => json.as_bytes().to_vec(),
             (Some(json), None) => {
                 let text: String = serde_json::from_str(json).map_err(|error| error.to_string())?;
-                match is_etcd || self.flags.is_some() {
-                    true => decoded("value", &text)?,
-                    false => text.into_bytes(),
+                if is_etcd || self.flags.is_some() {
+                    decoded("value", &text)?
+                } else {
+                    text.into_bytes()
                 }
             }
             (None, Some(value)) => decoded("value_base64", &value)?,
@@ -156,11 +157,10 @@ pub fn parse(text: &str) -> Result<Parsed, String> {
         for json in all.map_or(vec![json], |all| {
             all.into_iter().map(RawValue::get).collect()
         }) {
-            let added = match json.starts_with('{') {
-                true => serde_json::from_str::<Record<'_>>(json).map_err(|error| error.to_string()),
-                false => {
-                    Err("expected an object such as {\"key\":\"a\",\"value\":\"b\"}".to_owned())
-                }
+            let added = if json.starts_with('{') {
+                serde_json::from_str::<Record<'_>>(json).map_err(|error| error.to_string())
+            } else {
+                Err("expected an object such as {\"key\":\"a\",\"value\":\"b\"}".to_owned())
             };
             added
                 .and_then(|record| record.add_to(&mut parsed))

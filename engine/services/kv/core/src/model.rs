@@ -80,12 +80,13 @@ impl Model {
     }
 
     fn check_retained(&self, revision: u64) -> Result<(), KvError> {
-        match revision < self.compacted {
-            true => Err(KvError::Compacted {
+        if revision < self.compacted {
+            Err(KvError::Compacted {
                 asked: revision,
                 compact_revision: self.compacted,
-            }),
-            false => Ok(()),
+            })
+        } else {
+            Ok(())
         }
     }
 
@@ -274,9 +275,10 @@ pub fn limited(mut pairs: Vec<KeyValue>, limit: usize) -> RangeResult {
 }
 
 fn check_key(key: &Bytes) -> Result<(), KvError> {
-    match key.is_empty() {
-        true => Err(KvError::EmptyKey),
-        false => Ok(()),
+    if key.is_empty() {
+        Err(KvError::EmptyKey)
+    } else {
+        Ok(())
     }
 }
 

@@ -381,9 +381,10 @@ impl Kv {
     }
 
     fn put(&mut self, put: &Put, batch: &mut Batch) -> Result<Option<KeyValue>, KvError> {
-        let previous = match put.return_previous {
-            true => self.get(&put.key),
-            false => None,
+        let previous = if put.return_previous {
+            self.get(&put.key)
+        } else {
+            None
         };
         if let Some(previous) = &previous {
             batch.budget.charge_pair(previous)?;
@@ -529,9 +530,10 @@ impl Kv {
         let record = |change: Change| {
             // A snapshot contains no version that was superseded at or before its compaction revision.
             let is_first = is_swept || change.stored.as_ref().is_some_and(|new| new.version == 1);
-            let scope = match is_first {
-                true => SearchScope::InMemory,
-                false => SearchScope::Everywhere,
+            let scope = if is_first {
+                SearchScope::InMemory
+            } else {
+                SearchScope::Everywhere
             };
             self.record(&change.key, at, scope, |_| change.stored)
         };

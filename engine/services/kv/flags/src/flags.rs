@@ -114,9 +114,10 @@ impl Flags {
                 _ => None,
             })
             .collect();
-        match errors.is_empty() {
-            true => Ok(flags),
-            false => Err(errors.join("\n")),
+        if errors.is_empty() {
+            Ok(flags)
+        } else {
+            Err(errors.join("\n"))
         }
     }
 

@@ -124,9 +124,12 @@ fn to_etcd(key: ImportedKey) -> Result<etcd::KeyValue, Problem> {
 }
 
 async fn import(context: RequestContext<'_>, request: ImportRequest) -> HandlerResult<ImportReply> {
-    let lease = |(id, ttl): (&String, &u64)| match (1..=MAX_TTL as u64).contains(ttl) {
-        true => Ok((lease_id(id)?, *ttl)),
-        false => Err(Problem::bad_request(format!("lease {id:.20}: invalid TTL"))),
+    let lease = |(id, ttl): (&String, &u64)| {
+        if (1..=MAX_TTL as u64).contains(ttl) {
+            Ok((lease_id(id)?, *ttl))
+        } else {
+            Err(Problem::bad_request(format!("lease {id:.20}: invalid TTL")))
+        }
     };
     let action = Action::Import {
         after: request.after,

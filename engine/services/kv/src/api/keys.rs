@@ -108,21 +108,22 @@ impl KvApi {
             keys: KeyRange::key(key),
             return_previous,
         };
-        let (revision, deleted, previous) = match compare.is_empty() {
-            true => match self.execute(session, &KvCommand::Delete(delete)).await? {
+        let (revision, deleted, previous) = if compare.is_empty() {
+            match self.execute(session, &KvCommand::Delete(delete)).await? {
                 KvOutcome::Delete {
                     revision,
                     deleted,
                     previous,
                 } => (revision, deleted, previous),
                 other => return Err(unexpected(&other)),
-            },
-            false => match self.when(session, compare, Step::Delete(delete)).await? {
+            }
+        } else {
+            match self.when(session, compare, Step::Delete(delete)).await? {
                 (revision, StepOutcome::Delete { deleted, previous }) => {
                     (revision, deleted, previous)
                 }
                 (_, other) => return Err(unexpected(&other)),
-            },
+            }
         };
         Ok(json_reply(&DeleteReply {
             revision,

@@ -64,9 +64,10 @@ fn check_scope(call: &Call<'_>, scope: Scope, keys: &KeyRange) -> Result<(), Pro
 /// Checks the scope for a write. If the response includes previous values (`returns_previous`), the client also needs read access.
 fn check_change(call: &Call<'_>, keys: &KeyRange, returns_previous: bool) -> Result<(), Problem> {
     check_scope(call, Scope::KV_WRITE, keys)?;
-    match returns_previous {
-        true => check_scope(call, Scope::KV_READ, keys),
-        false => Ok(()),
+    if returns_previous {
+        check_scope(call, Scope::KV_READ, keys)
+    } else {
+        Ok(())
     }
 }
 

@@ -148,9 +148,10 @@ enum Format {
 
 impl Format {
     fn negotiate(headers: &HeaderMap) -> Format {
-        match wants_events(headers) {
-            true => Format::Events,
-            false => Format::Lines,
+        if wants_events(headers) {
+            Format::Events
+        } else {
+            Format::Lines
         }
     }
 
@@ -309,9 +310,10 @@ impl Watcher {
             return Ok(());
         }
         let now = self.host.now();
-        match now.since(*self.leaderless_since.get_or_insert(now)) < LEADERLESS {
-            true => Ok(()),
-            false => Err(End::closing(NO_LEADER)),
+        if now.since(*self.leaderless_since.get_or_insert(now)) < LEADERLESS {
+            Ok(())
+        } else {
+            Err(End::closing(NO_LEADER))
         }
     }
 

@@ -127,17 +127,19 @@ impl Sessions {
                 body: last.body.clone(),
             };
         }
-        let events = match operation.creates() {
-            true => operation.events(request.body),
-            false => 0,
+        let events = if operation.creates() {
+            operation.events(request.body)
+        } else {
+            0
         };
         let time = ledger.request_time(stamp.time, events);
         let body = Bytes::from(operation.run(ledger, time, request.body));
         let (commit, timestamp) =
             last.map_or((stamp.index, time), |last| (last.commit, last.timestamp));
-        let cached = match operation.creates() {
-            true => body.clone(),
-            false => Bytes::new(),
+        let cached = if operation.creates() {
+            body.clone()
+        } else {
+            Bytes::new()
         };
         self.remember(request, commit, timestamp, cached);
         Response::Reply {

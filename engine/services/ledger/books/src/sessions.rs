@@ -102,9 +102,10 @@ impl Sessions {
                 return Verdict::Run;
             }
         }
-        match is_repeated {
-            true => Verdict::Again(last),
-            false => Verdict::Ignore,
+        if is_repeated {
+            Verdict::Again(last)
+        } else {
+            Verdict::Ignore
         }
     }
 

@@ -34,9 +34,10 @@ impl<H: History> Ledger<H> {
             new.ledger == 0 => LedgerMustNotBeZero,
             new.code == 0 => CodeMustNotBeZero,
         }
-        let timestamp = match new.has(Account::IMPORTED) {
-            true => new.timestamp,
-            false => now,
+        let timestamp = if new.has(Account::IMPORTED) {
+            new.timestamp
+        } else {
+            now
         };
         let newest = self
             .accounts

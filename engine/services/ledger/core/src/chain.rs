@@ -102,9 +102,10 @@ impl<H: History> Ledger<H> {
         if !event.is_expiry() {
             self.newest_transfer = timestamp;
         }
-        match self.chain.is_open {
-            true => self.chain.add(event),
-            false => self.history.append(&event),
+        if self.chain.is_open {
+            self.chain.add(event)
+        } else {
+            self.history.append(&event)
         }
     }
 

@@ -144,9 +144,10 @@ impl Events {
         let (mut from, mut to) = (0, self.len());
         while from < to {
             let middle = from.midpoint(to);
-            match self.timestamp(middle) < time {
-                true => from = middle + 1,
-                false => to = middle,
+            if self.timestamp(middle) < time {
+                from = middle + 1;
+            } else {
+                to = middle;
             }
         }
         from

@@ -52,9 +52,10 @@ pub struct Event {
 impl Event {
     /// Returns the balances of one of the two accounts right after the event.
     pub fn balances_of(&self, account_id: u128) -> Balances {
-        match self.transfer.debit_account_id == account_id {
-            true => self.debit_account,
-            false => self.credit_account,
+        if self.transfer.debit_account_id == account_id {
+            self.debit_account
+        } else {
+            self.credit_account
         }
     }
 
@@ -90,9 +91,10 @@ pub enum Outcome {
 impl Outcome {
     /// Returns the outcome that a posting or voiding transfer gives its reservation.
     pub fn of(end: &Transfer) -> Self {
-        match end.has(Transfer::POST_PENDING_TRANSFER) {
-            true => Outcome::Posted,
-            false => Outcome::Voided,
+        if end.has(Transfer::POST_PENDING_TRANSFER) {
+            Outcome::Posted
+        } else {
+            Outcome::Voided
         }
     }
 }

@@ -34,11 +34,12 @@ impl BalanceLimits {
 
 /// Returns true if `sum` is at most `other + more`.
 fn is_at_most(sum: u128, other: u128, more: i128) -> bool {
-    match more >= 0 {
-        true => sum <= other.saturating_add(more.unsigned_abs()),
-        false => other
+    if more >= 0 {
+        sum <= other.saturating_add(more.unsigned_abs())
+    } else {
+        other
             .checked_sub(more.unsigned_abs())
-            .is_some_and(|max| sum <= max),
+            .is_some_and(|max| sum <= max)
     }
 }
 
@@ -62,9 +63,10 @@ impl Limits {
     }
 
     pub(crate) fn set(&mut self, limits: BalanceLimits) {
-        match limits == BalanceLimits::none(limits.account_id) {
-            true => self.0.remove(&limits.account_id),
-            false => self.0.insert(limits.account_id, limits),
+        if limits == BalanceLimits::none(limits.account_id) {
+            self.0.remove(&limits.account_id);
+        } else {
+            self.0.insert(limits.account_id, limits);
         };
     }
 

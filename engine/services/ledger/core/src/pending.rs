@@ -120,9 +120,10 @@ impl Transfer {
         fn or<T: Default + PartialEq>(own: T, other: T) -> T {
             if own == T::default() { other } else { own }
         }
-        let all = match self.has(Transfer::VOID_PENDING_TRANSFER) {
-            true => 0,
-            false => u128::MAX,
+        let all = if self.has(Transfer::VOID_PENDING_TRANSFER) {
+            0
+        } else {
+            u128::MAX
         };
         Transfer {
             debit_account_id: or(self.debit_account_id, pending.debit_account_id),

@@ -35,9 +35,10 @@ impl<H: History> Ledger<H> {
             Found::Burnt => return Err(TransferStatus::IdAlreadyFailed),
             Found::Transfer(old) => return self.compare(&old, new),
         }
-        match new.has(Transfer::POST_PENDING_TRANSFER | Transfer::VOID_PENDING_TRANSFER) {
-            true => self.end_pending(now, new),
-            false => self.begin(now, new),
+        if new.has(Transfer::POST_PENDING_TRANSFER | Transfer::VOID_PENDING_TRANSFER) {
+            self.end_pending(now, new)
+        } else {
+            self.begin(now, new)
         }
     }
 
@@ -59,10 +60,10 @@ impl<H: History> Ledger<H> {
             };
             new = new.completed(&pending);
         }
-        let has_other_amount = match new.has(Transfer::BALANCING_DEBIT | Transfer::BALANCING_CREDIT)
-        {
-            true => new.amount < old.amount,
-            false => new.amount != old.amount,
+        let has_other_amount = if new.has(Transfer::BALANCING_DEBIT | Transfer::BALANCING_CREDIT) {
+            new.amount < old.amount
+        } else {
+            new.amount != old.amount
         };
         reject! { TransferStatus:
             old.flags != new.flags => ExistsWithDifferentFlags,
@@ -118,9 +119,10 @@ impl<H: History> Ledger<H> {
         }
         let timestamp = new.time(now);
 
-        let (pending, posted) = match new.has(Transfer::PENDING) {
-            true => (amount, 0),
-            false => (0, amount),
+        let (pending, posted) = if new.has(Transfer::PENDING) {
+            (amount, 0)
+        } else {
+            (0, amount)
         };
         self.update_account(debit_position, |debit| {
             debit.debits_pending += pending;
@@ -165,9 +167,10 @@ impl Transfer {
     /// Returns the creation timestamp: its own if imported, otherwise `now`.
     #[inline]
     pub(crate) fn time(&self, now: u64) -> u64 {
-        match self.has(Transfer::IMPORTED) {
-            true => self.timestamp,
-            false => now,
+        if self.has(Transfer::IMPORTED) {
+            self.timestamp
+        } else {
+            now
         }
     }
 }

@@ -158,9 +158,10 @@ fn is_none_32(value: &u32) -> bool {
 /// Formats a balance with the account type's sign convention: debits minus credits for assets and expenses, otherwise
 /// credits minus debits.
 pub(super) fn balance(class: Option<Class>, debits: u128, credits: u128) -> String {
-    let (more, less) = match Class::counts_debits(class) {
-        true => (debits, credits),
-        false => (credits, debits),
+    let (more, less) = if Class::counts_debits(class) {
+        (debits, credits)
+    } else {
+        (credits, debits)
     };
     match more.checked_sub(less) {
         Some(rest) => rest.to_string(),
@@ -237,15 +238,14 @@ async fn check_name(
     let limits = read(context, Consistency::Linearizable, move |ledger| {
         ledger.limits_of(id)
     });
-    match limits.await? == BalanceLimits::none(id) {
-        true => Ok(()),
-        false => {
-            let reason = "its balance limits were set before it had a type: remove them with `limit`, and set them again afterwards";
-            Err(Problem::new(
-                P::WrongStatus,
-                format!("`{name}` was refused: {reason}"),
-            ))
-        }
+    if limits.await? == BalanceLimits::none(id) {
+        Ok(())
+    } else {
+        let reason = "its balance limits were set before it had a type: remove them with `limit`, and set them again afterwards";
+        Err(Problem::new(
+            P::WrongStatus,
+            format!("`{name}` was refused: {reason}"),
+        ))
     }
 }
 

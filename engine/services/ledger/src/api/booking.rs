@@ -458,9 +458,10 @@ mod tests {
         for (sides, is_debit) in [(debits, true), (credits, false)] {
             for side in sides {
                 let own = created.iter().filter(|transfer| {
-                    let account = match is_debit {
-                        true => transfer.debit_account_id,
-                        false => transfer.credit_account_id,
+                    let account = if is_debit {
+                        transfer.debit_account_id
+                    } else {
+                        transfer.credit_account_id
                     };
                     (account, transfer.ledger) == (side.account, side.ledger)
                 });

@@ -112,9 +112,10 @@ fn group(
     }
     // The last transaction may continue beyond the events that were read.
     let is_open = groups.last().is_some_and(|group| is_linked(group));
-    let cut = match is_open {
-        true => groups.pop().map(|group| group[0].timestamp),
-        false => None,
+    let cut = if is_open {
+        groups.pop().map(|group| group[0].timestamp)
+    } else {
+        None
     };
     let last = events.last().expect("many were read").timestamp;
     (groups, Some(cut.unwrap_or(last + 1)))

@@ -37,9 +37,10 @@ pub struct LimitRequest {
 
 /// Swaps and negates the floor and ceiling if the type's balance is debits minus credits. It is its own inverse.
 fn turned(class: Option<Class>, floor: Option<i128>, ceiling: Option<i128>) -> [Option<i128>; 2] {
-    match Class::counts_debits(class) {
-        true => [ceiling, floor].map(|limit| limit.map(|limit| -limit)),
-        false => [floor, ceiling],
+    if Class::counts_debits(class) {
+        [ceiling, floor].map(|limit| limit.map(|limit| -limit))
+    } else {
+        [floor, ceiling]
     }
 }
 

@@ -216,9 +216,12 @@ pub(super) fn trial_balance_of(books: &Books) -> WithCurrency<TrialBalanceReply>
 fn show_trial_balance(reply: &WithCurrency<TrialBalanceReply>) -> String {
     let (currency, reply) = (reply.unit(), &reply.report);
     let mut rows = vec![["account", "debit", "credit"].map(str::to_owned)];
-    let amount = |number: Number| match number.is_zero() {
-        true => String::new(),
-        false => money::format(currency, number),
+    let amount = |number: Number| {
+        if number.is_zero() {
+            String::new()
+        } else {
+            money::format(currency, number)
+        }
     };
     rows.extend(reply.accounts.iter().map(|line| {
         [

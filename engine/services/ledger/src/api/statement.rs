@@ -81,9 +81,10 @@ pub struct StatementEntry {
 impl StatementEntry {
     fn of(event: &Event, account: u128, words: &Words) -> StatementEntry {
         let transfer = &event.transfer;
-        let (debits, credits, other) = match transfer.debit_account_id == account {
-            true => (transfer.amount, 0, transfer.credit_account_id),
-            false => (0, transfer.amount, transfer.debit_account_id),
+        let (debits, credits, other) = if transfer.debit_account_id == account {
+            (transfer.amount, 0, transfer.credit_account_id)
+        } else {
+            (0, transfer.amount, transfer.debit_account_id)
         };
         let class = words.accounts.get(&account).and_then(|named| named.class);
         StatementEntry {

@@ -348,9 +348,10 @@ impl TransactionReply {
             .map(|posting| posting.account.chars().count());
         let width = names.max().unwrap_or(0);
         for posting in &self.postings {
-            let (side, amount) = match posting.credit.is_zero() {
-                true => ("debit", posting.debit),
-                false => ("credit", posting.credit),
+            let (side, amount) = if posting.credit.is_zero() {
+                ("debit", posting.debit)
+            } else {
+                ("credit", posting.credit)
             };
             let currency = money::currency(posting.ledger);
             let amount = money::format(currency, amount);

@@ -98,19 +98,23 @@ impl WriteRequest {
             |name: &str| Problem::bad_request(format!("transfer {} is missing `{name}`", self.id));
         // A post or void inherits its other fields from the reservation.
         let ends = matches!(self.kind, TransferKind::Post | TransferKind::Void);
-        let needed = match ends {
-            true => &[("pending_id", self.pending_id.is_zero())][..],
-            false => &[
+        let needed = if ends {
+            &[("pending_id", self.pending_id.is_zero())][..]
+        } else {
+            &[
                 ("debit_account_id", self.debit_account_id.is_none()),
                 ("credit_account_id", self.credit_account_id.is_none()),
-            ],
+            ]
         };
         if let Some((name, _)) = needed.iter().find(|(_, is_missing)| *is_missing) {
             return Err(missing(name));
         }
-        let id = |account: &AccountName| match account.is_none() {
-            true => 0,
-            false => ids.get(account),
+        let id = |account: &AccountName| {
+            if account.is_none() {
+                0
+            } else {
+                ids.get(account)
+            }
         };
         Ok(Transfer {
             id: self.id.0,
@@ -120,11 +124,13 @@ impl WriteRequest {
             pending_id: self.pending_id.0,
             user_data_128: self.user_data_128.0,
             timeout: self.expires_after,
-            ledger: self.ledger.unwrap_or_else(|| match ends {
-                true => 0,
-                false => ids
-                    .ledger(id(&self.debit_account_id))
-                    .unwrap_or_else(first_ledger),
+            ledger: self.ledger.unwrap_or_else(|| {
+                if ends {
+                    0
+                } else {
+                    ids.ledger(id(&self.debit_account_id))
+                        .unwrap_or_else(first_ledger)
+                }
             }),
             code: self.code.unwrap_or(if ends { 0 } else { first_code() }),
             flags,
@@ -409,19 +415,18 @@ async fn transfers(
             .iter_mut()
             .for_each(|transfer| transfer.flags |= Transfer::LINKED);
     }
-    let results = match request.all_or_none {
-        false => {
-            let change = Change::Transfers(&transfers);
-            create(&context, change, CreateResult::<TransferStatus>::from_bytes).await?
-        }
-        true => match create_all(&context, transfers.clone()).await? {
+    let results = if request.all_or_none {
+        match create_all(&context, transfers.clone()).await? {
             Ok(results) => results,
             Err(cause) => {
                 let id = cause.transfer.id;
                 let message = format!("none of the {count} transfers was created: {id}");
                 return Err(transfer_problem(&context, &message, &cause).await);
             }
-        },
+        }
+    } else {
+        let change = Change::Transfers(&transfers);
+        create(&context, change, CreateResult::<TransferStatus>::from_bytes).await?
     };
     let results = transfers
         .iter()

@@ -254,9 +254,10 @@ impl Check {
         let mut options = self.how.options();
         if let Some(directory) = &start.directory {
             // The crawl starts at a generated list of pages, which adds one level.
-            options.max_depth = match directory.places.is_whole {
-                true => options.max_depth.saturating_add(1),
-                false => 1,
+            options.max_depth = if directory.places.is_whole {
+                options.max_depth.saturating_add(1)
+            } else {
+                1
             };
             // Sitemaps use the URLs of the published site.
             options.sitemaps &= self.site.is_some() && directory.places.is_whole;

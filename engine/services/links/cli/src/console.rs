@@ -162,9 +162,10 @@ impl Talk {
                     let (id, filter) = (results.job, &results.filter);
                     let page = client.links_results(id, filter, cursor.as_deref()).await?;
                     for result in &page.results {
-                        match is_json {
-                            true => print_json(result)?,
-                            false => write_result(result)?,
+                        if is_json {
+                            print_json(result)?
+                        } else {
+                            write_result(result)?
                         }
                     }
                     cursor = page.next;

@@ -43,13 +43,15 @@ pub(super) async fn links_report(call: Call<'_>) -> Result<Response<ReplyBody>, 
         let Some(job) = query::find_job(reader, id)? else {
             return Ok(None);
         };
-        let totals = match wants_totals {
-            true => Some(ReportStream::totals(reader, id)?),
-            false => None,
+        let totals = if wants_totals {
+            Some(ReportStream::totals(reader, id)?)
+        } else {
+            None
         };
-        let comparison = match wants_comparison {
-            true => query::comparison(reader, id)?,
-            false => None,
+        let comparison = if wants_comparison {
+            query::comparison(reader, id)?
+        } else {
+            None
         };
         Ok(Some((job, totals, comparison)))
     };

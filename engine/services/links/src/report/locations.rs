@@ -44,9 +44,10 @@ impl PathMap {
     /// Returns the job with the generated list removed from its name and counts.
     pub fn job(&self, job: &CheckJob) -> CheckJob {
         let mut job = job.clone();
-        let name = match self.folder.is_empty() {
-            true => "./",
-            false => &self.folder,
+        let name = if self.folder.is_empty() {
+            "./"
+        } else {
+            &self.folder
         };
         job.target_domain = name.to_owned();
         job.start_urls = vec![name.to_owned()];

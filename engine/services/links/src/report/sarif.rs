@@ -133,9 +133,10 @@ impl Writer for Sarif {
 
 /// Returns a URL unchanged, and a file's path as a relative URL.
 fn reference(page: &str) -> Cow<'_, str> {
-    match page.contains("://") {
-        true => Cow::Borrowed(page),
-        false => utf8_percent_encode(page, NOT_IN_PATHS).into(),
+    if page.contains("://") {
+        Cow::Borrowed(page)
+    } else {
+        utf8_percent_encode(page, NOT_IN_PATHS).into()
     }
 }
 

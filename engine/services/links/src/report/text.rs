@@ -52,9 +52,10 @@ impl Text {
     }
 
     fn styled(&self, style: &str, text: &str, out: &mut String) {
-        match self.options.colour {
-            true => out.extend([style, text, RESET]),
-            false => out.push_str(text),
+        if self.options.colour {
+            out.extend([style, text, RESET])
+        } else {
+            out.push_str(text)
         }
     }
 

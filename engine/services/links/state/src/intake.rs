@@ -131,9 +131,10 @@ impl<'c, 'a> Intake<'c, 'a> {
     pub fn store_verdict(&mut self, target: i64, checked: &Checked) -> Result<bool, SqlError> {
         let names = checked.names.as_ref();
         let encoded = names.map(|names| postcard::to_stdvec(names).expect("texts encode"));
-        let redirects = match checked.redirects.is_empty() {
-            true => String::new(),
-            false => serde_json::to_string(&checked.redirects).expect("plain data encodes"),
+        let redirects = if checked.redirects.is_empty() {
+            String::new()
+        } else {
+            serde_json::to_string(&checked.redirects).expect("plain data encodes")
         };
         let updated_targets = self.change.execute(
             "UPDATE links_targets SET effect = NULL, verdict = ?2, reason = ?3, detail = ?4, status = ?5,

@@ -39,9 +39,10 @@ pub struct InvalidJobId;
 
 impl Serialize for JobId {
     fn serialize<S: serde::Serializer>(&self, ser: S) -> Result<S::Ok, S::Error> {
-        match ser.is_human_readable() {
-            true => ser.collect_str(self),
-            false => self.0.serialize(ser),
+        if ser.is_human_readable() {
+            ser.collect_str(self)
+        } else {
+            self.0.serialize(ser)
         }
     }
 }

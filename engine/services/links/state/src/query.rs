@@ -178,9 +178,10 @@ fn result(id: JobId, row: &Row<'_>) -> Result<LinkResult, SqlError> {
     };
     let verdict: Option<String> = row.get(14)?;
     let kind = parse_kind(row.get(5)?);
-    let raw = match raw.is_empty() && is_complete(kind) {
-        true => target.clone(),
-        false => own(raw),
+    let raw = if raw.is_empty() && is_complete(kind) {
+        target.clone()
+    } else {
+        own(raw)
     };
     let redirects: Option<String> = row.get(13)?;
     let redirects = redirects.filter(|text| !text.is_empty());

@@ -25,9 +25,10 @@ pub fn write(ensemble: &Ensemble, library: &str) -> Result<Vec<u8>, String> {
     let mut graph = Graph { ensemble, out };
     let is_linear = leaves(ensemble).any(|leaf| leaf.linear.is_some());
     let targets = ensemble.base.len();
-    let mut scores = match is_linear {
-        true => graph.linear_scores()?,
-        false => graph.trees(targets, |_, tree, _, leaf| (tree.target, leaf.value)),
+    let mut scores = if is_linear {
+        graph.linear_scores()?
+    } else {
+        graph.trees(targets, |_, tree, _, leaf| (tree.target, leaf.value))
     };
     if ensemble.scale != 1.0 {
         scores = graph.with("Mul", &scores, &[ensemble.scale]);

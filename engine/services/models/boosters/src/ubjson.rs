@@ -83,9 +83,10 @@ impl Translator<'_> {
     fn container(&mut self, opening: u8, depth: usize) -> Option<()> {
         let closing = if opening == b'[' { b']' } else { b'}' };
         // Items of a common type must take at least a byte each.
-        let common = match self.eat(b'$') {
-            true => Some(self.marker().filter(|marker| !b"ZTF".contains(marker))?),
-            false => None,
+        let common = if self.eat(b'$') {
+            Some(self.marker().filter(|marker| !b"ZTF".contains(marker))?)
+        } else {
+            None
         };
         let count = if self.eat(b'#') {
             Some(self.length()?)

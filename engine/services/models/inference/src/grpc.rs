@@ -125,11 +125,12 @@ fn read_input(input: &mut InferInputTensor, raw: Option<&[u8]>) -> Result<Tensor
     let datatype = layout::datatype(&input.datatype)?;
     let mut contents = input.contents.take().unwrap_or_default();
     if let Some(raw) = raw {
-        return match contents == InferTensorContents::default() {
-            true => layout::from_raw(datatype, &input.shape, raw),
-            false => Err(Malformed(
+        return if contents == InferTensorContents::default() {
+            layout::from_raw(datatype, &input.shape, raw)
+        } else {
+            Err(Malformed(
                 "both `contents` and `raw_input_contents` are set; expected only one".into(),
-            )),
+            ))
         };
     }
     let (field, data) = take_typed(&mut contents, datatype)?;

@@ -47,9 +47,10 @@ pub fn ints(data: &Data) -> Cow<'_, [i64]> {
 #[inline]
 pub fn order(value: f64) -> i64 {
     let bits = (value + 0.0).to_bits() as i64;
-    match value.is_nan() {
-        true => i64::MAX,
-        false => bits ^ ((bits >> 63) & i64::MAX),
+    if value.is_nan() {
+        i64::MAX
+    } else {
+        bits ^ ((bits >> 63) & i64::MAX)
     }
 }
 

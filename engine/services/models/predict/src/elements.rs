@@ -94,9 +94,12 @@ fn push_plain(data: &mut Data, text: &str) -> Option<Result<(), String>> {
 
 fn push_float(data: &mut Data, value: f64) -> Result<(), String> {
     let (datatype, single) = (data.datatype(), value as f32);
-    let check = |narrowed: f32| match narrowed.is_infinite() && value.is_finite() {
-        true => Err(format!("{value:e} is out of range for {datatype}")),
-        false => Ok(()),
+    let check = |narrowed: f32| {
+        if narrowed.is_infinite() && value.is_finite() {
+            Err(format!("{value:e} is out of range for {datatype}"))
+        } else {
+            Ok(())
+        }
     };
     match data {
         Data::F64(all) => all.push(value),

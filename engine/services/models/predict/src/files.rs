@@ -14,12 +14,13 @@ pub(crate) type File = fs::File;
 
 /// Opens a file that can be read more than once.
 pub(crate) fn open(path: &Path) -> Result<File> {
-    match fs::metadata(path).at(path)?.is_file() {
-        true => File::open(path).at(path),
-        false => Err(Error::at(
+    if fs::metadata(path).at(path)?.is_file() {
+        File::open(path).at(path)
+    } else {
+        Err(Error::at(
             path,
             "expected a regular file, not a directory or a pipe",
-        )),
+        ))
     }
 }
 

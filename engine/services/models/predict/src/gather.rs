@@ -200,14 +200,15 @@ pub fn read_sample(
         let [first, end] =
             [at, at + 1].map(|at| (u128::from(at) * rows / u128::from(count)) as u64);
         source.go_to(1 + first + xxhash_rust::xxh3::xxh3_64(&at.to_le_bytes()) % (end - first))?;
-        let read = gatherer
-            .read(&source)
-            .and_then(|()| match gatherer.has_room(usize::MAX) {
-                true => Ok(()),
-                false => Err(RowError::Row(
+        let read = gatherer.read(&source).and_then(|()| {
+            if gatherer.has_room(usize::MAX) {
+                Ok(())
+            } else {
+                Err(RowError::Row(
                     "its lists differ in length from those of earlier rows".into(),
-                )),
-            });
+                ))
+            }
+        });
         read.map_err(|reason| placed(&source, &reason) + "; correct or remove the row")
             .at(file)?;
         gatherer.add();

@@ -139,9 +139,10 @@ impl Job {
             is_resumable,
         };
         let result = run.complete(format, predict, progress);
-        let cleaned = files::remove(&self.partial()).and(match run.is_resumable {
-            true => run.checkpoint.sync(),
-            false => run.checkpoint.remove(),
+        let cleaned = files::remove(&self.partial()).and(if run.is_resumable {
+            run.checkpoint.sync()
+        } else {
+            run.checkpoint.remove()
         });
         result.and(cleaned).map(|()| run.tally.progress)
     }
@@ -171,12 +172,13 @@ impl Job {
     }
 
     fn check_absent(&self) -> Result<()> {
-        match files::exists(&self.output) && !self.overwrite {
-            true => Err(Error::at(
+        if files::exists(&self.output) && !self.overwrite {
+            Err(Error::at(
                 &self.output,
                 "the file already exists; choose another output, or replace it with --overwrite",
-            )),
-            false => Ok(()),
+            ))
+        } else {
+            Ok(())
         }
     }
 }

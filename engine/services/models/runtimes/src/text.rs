@@ -194,9 +194,10 @@ impl Embedder {
         let decoded = str::from_utf8(text).map_err(|_| "a text is not valid UTF-8")?;
         let text =
             &decoded[..decoded.floor_char_boundary(self.settings.max_tokens * BYTES_PER_TOKEN)];
-        let encoding = match self.settings.lowercase {
-            true => self.tokenizer.encode_fast(text.to_lowercase(), true),
-            false => self.tokenizer.encode_fast(text, true),
+        let encoding = if self.settings.lowercase {
+            self.tokenizer.encode_fast(text.to_lowercase(), true)
+        } else {
+            self.tokenizer.encode_fast(text, true)
         };
         let mut encoding = encoding.map_err(|error| error.to_string())?;
         if encoding.is_empty() {
@@ -268,9 +269,10 @@ fn pool(vectors: &[f32], width: usize, pooling: Pooling) -> Result<Vec<f32>, Str
             .for_each(|(sum, number)| *sum += f64::from(*number));
     }
     let length = sum.iter().map(|number| number * number).sum::<f64>().sqrt();
-    match length.is_normal() {
-        true => Ok(sum.iter().map(|number| (number / length) as f32).collect()),
-        false => Err(format!("an embedding has the length {length}")),
+    if length.is_normal() {
+        Ok(sum.iter().map(|number| (number / length) as f32).collect())
+    } else {
+        Err(format!("an embedding has the length {length}"))
     }
 }
 

@@ -130,11 +130,12 @@ pub struct SetRequest {
 }
 
 pub(super) fn check_percent(percent: f64) -> Result<f64, Problem> {
-    match percent == 0.0 || (0.01..=100.0).contains(&percent) {
-        true => Ok(percent),
-        false => Err(Problem::bad_request(
+    if percent == 0.0 || (0.01..=100.0).contains(&percent) {
+        Ok(percent)
+    } else {
+        Err(Problem::bad_request(
             "a percentage must be 0, or between 0.01 and 100",
-        )),
+        ))
     }
 }
 

@@ -87,9 +87,10 @@ pub(crate) async fn body(call: &mut Call<'_>, limit: u64, key: &str) -> Result<B
     };
     let is_long = call.body.announced() > LONG_BYTES;
     let (host, timeout) = (&backend.host, backend.limits.body_timeout);
-    let read = match is_long {
-        true => Box::pin(call.body.read_long(host, limit, timeout)).await,
-        false => call.body.read(host, limit, timeout).await,
+    let read = if is_long {
+        Box::pin(call.body.read_long(host, limit, timeout)).await
+    } else {
+        call.body.read(host, limit, timeout).await
     };
     let bytes = read.map_err(|problem| {
         if problem.kind == P::TooLarge {

@@ -238,12 +238,13 @@ fn agreement(outputs: &[OutputAgreement]) -> String {
 
 fn repeated(reply: &Repeated) -> String {
     let (version, outputs) = (reply.version, tensors(&reply.outputs, 2_000));
-    match reply.is_identical {
-        true => format!("version {version} returns bit-identical outputs: {outputs}\n"),
-        false => format!(
+    if reply.is_identical {
+        format!("version {version} returns bit-identical outputs: {outputs}\n")
+    } else {
+        format!(
             "version {version} returns {outputs}\n{}",
             agreement(&reply.comparison)
-        ),
+        )
     }
 }
 

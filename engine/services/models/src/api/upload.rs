@@ -192,12 +192,13 @@ async fn add(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     );
     // An ONNX file starts with the byte 8.
     let upload =
-        match declares_json && bytes.first() != Some(&8) && !holdfast_boosters::is_native(&bytes) {
-            true => server.host.blocking(move |_| unpack(&bytes)).await?,
-            false => Upload {
+        if declares_json && bytes.first() != Some(&8) && !holdfast_boosters::is_native(&bytes) {
+            server.host.blocking(move |_| unpack(&bytes)).await?
+        } else {
+            Upload {
                 file: bytes,
                 ..Upload::default()
-            },
+            }
         };
     let (changed, is_replayed) = server
         .add(

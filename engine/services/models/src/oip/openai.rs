@@ -118,9 +118,10 @@ pub(super) async fn embeddings(mut call: Call<'_>) -> RestResult {
     )
     .await?;
     call.reserve(TENSOR_FACTOR * bytes.len() as u64).await?;
-    let request: Request = match bytes.len() < LARGE_BYTES {
-        true => decode(&bytes)?,
-        false => server.host.blocking(move |_| decode(&bytes)).await?,
+    let request: Request = if bytes.len() < LARGE_BYTES {
+        decode(&bytes)?
+    } else {
+        server.host.blocking(move |_| decode(&bytes)).await?
     };
     call.check_name(split_model(&request.model).0)?;
 
@@ -137,8 +138,9 @@ pub(super) async fn embeddings(mut call: Call<'_>) -> RestResult {
         .await?;
     let is_small = embeddings.vectors.iter().map(Vec::len).sum::<usize>() < LARGE_BYTES / 16;
     let write = move || json_reply(&reply(embeddings, request.encoding_format));
-    Ok(match is_small {
-        true => write(),
-        false => server.host.blocking(move |_| write()).await,
+    Ok(if is_small {
+        write()
+    } else {
+        server.host.blocking(move |_| write()).await
     })
 }

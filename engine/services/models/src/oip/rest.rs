@@ -236,28 +236,28 @@ async fn infer(mut call: Call<'_>, names: Names) -> RestResult {
         .await?,
     );
     call.reserve(TENSOR_FACTOR * bytes.len() as u64).await?;
-    let request = match bytes.len() < LARGE_BYTES {
-        true => read_request(&bytes, length),
-        false => {
-            server
-                .host
-                .blocking(move |_| read_request(&bytes, length))
-                .await
-        }
+    let request = if bytes.len() < LARGE_BYTES {
+        read_request(&bytes, length)
+    } else {
+        server
+            .host
+            .blocking(move |_| read_request(&bytes, length))
+            .await
     };
     let reply = match request {
         Ok(request) => server.infer(&name, &version, request).await?,
         Err(malformed) => return Err(server.unread(&name, &version, malformed)),
     };
-    let written = match reply
+    let written = if reply
         .outputs
         .iter()
         .map(|output| output.tensor.data().len())
         .sum::<usize>()
         < LARGE_BYTES / 16
     {
-        true => write_reply(&reply),
-        false => server.host.blocking(move |_| write_reply(&reply)).await,
+        write_reply(&reply)
+    } else {
+        server.host.blocking(move |_| write_reply(&reply)).await
     };
     let mut response = json_response(written.bytes);
     if let Some(length) = written.header_length {

@@ -285,9 +285,10 @@ impl Models {
             Order::Tune(tuning) => edit.tune(tuning)?,
             Order::Load | Order::Unload => {
                 edit.model.is_unloaded = matches!(order, Order::Unload);
-                match edit.model.is_unloaded {
-                    true => "it is unloaded, and answers no requests".to_owned(),
-                    false => "it is loaded".to_owned(),
+                if edit.model.is_unloaded {
+                    "it is unloaded, and answers no requests".to_owned()
+                } else {
+                    "it is loaded".to_owned()
                 }
             }
             Order::Delete { version } => edit.delete(version)?,
@@ -495,9 +496,10 @@ impl Edit<'_, '_> {
         };
         let number = self.version(&version)?.number;
         self.model.aliases.insert(alias.clone(), number);
-        match self.model.aliases.len() > MAX_ALIASES {
-            true => full(format!("a model can have at most {MAX_ALIASES} aliases")),
-            false => Ok(format!("`{alias}` stands for version {number}")),
+        if self.model.aliases.len() > MAX_ALIASES {
+            full(format!("a model can have at most {MAX_ALIASES} aliases"))
+        } else {
+            Ok(format!("`{alias}` stands for version {number}"))
         }
     }
 

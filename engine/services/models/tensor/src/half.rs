@@ -37,9 +37,10 @@ pub fn bf16_to_f32(bits: u16) -> f32 {
 /// Rounds to the nearest bfloat16, ties to even.
 pub fn bf16_from_f32(value: f32) -> u16 {
     let bits = value.to_bits();
-    match value.is_nan() {
-        true => 0x7fc0,
-        false => ((bits + 0x7fff + (bits >> 16 & 1)) >> 16) as u16,
+    if value.is_nan() {
+        0x7fc0
+    } else {
+        ((bits + 0x7fff + (bits >> 16 & 1)) >> 16) as u16
     }
 }
 

@@ -122,9 +122,10 @@ impl Import {
             );
         }
         let reply: ImportReply = reply?;
-        Ok(match connection.json {
-            true => print_json(&reply),
-            false => io::stdout().write_all(reply.text().as_bytes()),
+        Ok(if connection.json {
+            print_json(&reply)
+        } else {
+            io::stdout().write_all(reply.text().as_bytes())
         }?)
     }
 }
@@ -155,9 +156,10 @@ async fn read(files: &[PathBuf], host: &Host, connection: &Connection) -> Result
             Err(failure) => return Err(failure),
             Ok(response) => {
                 unused += usize::from(!response.faults.is_empty());
-                match connection.json {
-                    true => print_json(&response)?,
-                    false => io::stdout().write_all(response.text().as_bytes())?,
+                if connection.json {
+                    print_json(&response)?
+                } else {
+                    io::stdout().write_all(response.text().as_bytes())?
                 }
             }
         }

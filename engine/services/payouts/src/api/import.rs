@@ -304,9 +304,10 @@ impl Checked {
             mut spec,
         } in items
         {
-            let known = match is_derived {
-                true => Ok(known_row(tables, &mut spec)?),
-                false => planner.known(&spec),
+            let known = if is_derived {
+                Ok(known_row(tables, &mut spec)?)
+            } else {
+                planner.known(&spec)
             };
             let planned = known.and_then(|known| {
                 known.map_or_else(|| planner.plan(&spec).map(Ok), |row_id| Ok(Err(row_id)))

@@ -160,11 +160,12 @@ pub(super) fn currencies(tables: Reader<'_>) -> Applied<Vec<Currency>> {
         .collect();
     all.sort_by_key(|currency| currency.number());
     all.dedup();
-    match all.is_empty() {
-        true => Err(invalid(
+    if all.is_empty() {
+        Err(invalid(
             "no bank account is configured: see `engine payouts set-account` and `set-rail`",
-        )),
-        false => Ok(all),
+        ))
+    } else {
+        Ok(all)
     }
 }
 

@@ -143,14 +143,15 @@ async fn set_webhook(
 /// Returns the existing rail, or the default terms for a new one.
 fn rail_before(tables: Reader<'_>, rail: &Rail) -> Applied<Rail> {
     if let Some(known) = store::record::<Rail>(tables, &rail.id)? {
-        return match rail
+        return if rail
             .scheme
             .is_none_or(|scheme| Some(scheme) == known.scheme)
         {
-            true => Ok(known),
-            false => Err(invalid(
+            Ok(known)
+        } else {
+            Err(invalid(
                 "the `scheme` of a rail cannot be changed: add another rail, or delete this one first",
-            )),
+            ))
         };
     }
     let scheme = rail

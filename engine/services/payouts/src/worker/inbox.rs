@@ -134,13 +134,14 @@ impl Inbox<'_> {
             }
         }
         let claimed = format!("{hash}-{}", &name[..name.floor_char_boundary(MAX_NAME)]);
-        match self
+        if self
             .inbox
             .rename(name, &format!("{CLAIMED}/{claimed}"))
             .await?
         {
-            true => self.take_in(&claimed, Some((hash, parsed))).await,
-            false => Ok(()),
+            self.take_in(&claimed, Some((hash, parsed))).await
+        } else {
+            Ok(())
         }
     }
 

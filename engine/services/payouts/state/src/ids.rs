@@ -23,9 +23,10 @@ pub fn hashed(parts: &[&str]) -> String {
 pub(crate) fn code(id: &str) -> String {
     let id = id.to_ascii_uppercase();
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
-    match id.len() <= MAX_CODE && id.bytes().all(is_plain) {
-        true => id,
-        false => hashed(&[&id]),
+    if id.len() <= MAX_CODE && id.bytes().all(is_plain) {
+        id
+    } else {
+        hashed(&[&id])
     }
 }
 

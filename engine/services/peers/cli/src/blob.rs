@@ -111,13 +111,12 @@ impl Blob {
 impl Put {
     async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
         let scratch = os::scratch_dir()?;
-        let path = match is_standard(&self.file) {
-            true => {
-                let path = scratch.path().join("blob");
-                os::save_input(&path)?;
-                path
-            }
-            false => without_parents(&self.file)?,
+        let path = if is_standard(&self.file) {
+            let path = scratch.path().join("blob");
+            os::save_input(&path)?;
+            path
+        } else {
+            without_parents(&self.file)?
         };
         let file = path.clone();
         let measured = host.blocking(move |disk| measure(disk, &file));
@@ -186,12 +185,11 @@ fn is_standard(file: &Path) -> bool {
 impl Get {
     async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
         let timeout = connection.timeout.unwrap_or(TIMEOUT);
-        let providers = match self.providers.is_empty() {
-            true => {
-                let client = connection.client_for(host, Some(TIMEOUT)).await?;
-                client.dht_peers(self.id.key()).await?.peers
-            }
-            false => self.providers,
+        let providers = if self.providers.is_empty() {
+            let client = connection.client_for(host, Some(TIMEOUT)).await?;
+            client.dht_peers(self.id.key()).await?.peers
+        } else {
+            self.providers
         };
         let http = HttpClient::new(host, http_config(timeout), &Roots::Bundled);
         let http = http.map_err(|error| Failure::Invalid(error.to_string()))?;
@@ -203,9 +201,10 @@ impl Get {
         let scratch = os::scratch_dir()?;
         let name = self.id.to_string();
         let mut file = self.out.unwrap_or_else(|| name.clone().into());
-        let destination = match is_standard(&file) {
-            true => Destination::Stream,
-            false => Destination::find(&mut file, &name)?,
+        let destination = if is_standard(&file) {
+            Destination::Stream
+        } else {
+            Destination::find(&mut file, &name)?
         };
         let is_stream = matches!(destination, Destination::Stream);
         let target = match destination {

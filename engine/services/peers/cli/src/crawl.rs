@@ -36,10 +36,7 @@ impl Crawl {
         };
         let mut crawl = holdfast_peers::Crawl::new(K, limits);
         let mut rng = host.rng("dht crawl");
-        let family = match self.ipv6 {
-            true => "ipv6",
-            false => "ipv4",
-        };
+        let family = if self.ipv6 { "ipv6" } else { "ipv4" };
         let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr());
         let style = ProgressStyle::with_template("{spinner} {msg}");
         bar.set_style(style.expect("a template that is one"));
@@ -70,17 +67,19 @@ impl Crawl {
         bar.finish_and_clear();
         let mut out = io::stdout().lock();
         for (id, address) in crawl.nodes() {
-            match is_json {
-                true => print_node(*id, *address)?,
-                false => writeln!(out, "{id}\t{address}")?,
+            if is_json {
+                print_node(*id, *address)?
+            } else {
+                writeln!(out, "{id}\t{address}")?
             }
         }
         out.flush()?;
         drop(out);
         let (nodes, lookups, left) = (crawl.nodes().len(), crawl.lookups(), crawl.left());
-        let end = match crawl.is_cut_short() {
-            true => format!("; stopped at a limit with {left} regions left"),
-            false => String::new(),
+        let end = if crawl.is_cut_short() {
+            format!("; stopped at a limit with {left} regions left")
+        } else {
+            String::new()
         };
         writeln!(io::stderr(), "{nodes} nodes in {lookups} lookups{end}")?;
         Ok(())

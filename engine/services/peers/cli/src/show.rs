@@ -16,9 +16,10 @@ pub fn status(reply: &DhtStatusReply, is_json: bool) -> io::Result<()> {
     writeln!(out, "id        {}", reply.id)?;
     for family in &reply.families {
         let (name, address) = (&family.family, family.address);
-        match family.id == reply.id {
-            true => writeln!(out, "{name:<9} {address}")?,
-            false => writeln!(out, "{name:<9} {address} as {}", family.id)?,
+        if family.id == reply.id {
+            writeln!(out, "{name:<9} {address}")?;
+        } else {
+            writeln!(out, "{name:<9} {address} as {}", family.id)?;
         }
         let (good, quiet, bad) = (family.good, family.questionable, family.bad);
         writeln!(
@@ -107,9 +108,10 @@ fn write_report(out: &mut impl Write, report: &DhtReport) -> io::Result<()> {
     for node in &report.closest {
         writeln!(out, "             {}  {}", node.id, node.address)?;
     }
-    let cut = match report.cut_short {
-        true => ", query budget exhausted",
-        false => "",
+    let cut = if report.cut_short {
+        ", query budget exhausted"
+    } else {
+        ""
     };
     writeln!(
         out,

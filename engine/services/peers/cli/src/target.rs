@@ -63,15 +63,14 @@ impl Item {
 
 /// Parses an item's id, 40 hexadecimal digits, or a magnet link of BEP 46.
 pub fn item(text: &str) -> Result<Item, String> {
-    match is_magnet(text) {
-        false => text
-            .parse()
-            .map(Item::Id)
-            .map_err(|error| format!("{error}")),
-        true => text
-            .parse()
+    if is_magnet(text) {
+        text.parse()
             .map(Item::Linked)
-            .map_err(|error| format!("{error}")),
+            .map_err(|error| format!("{error}"))
+    } else {
+        text.parse()
+            .map(Item::Id)
+            .map_err(|error| format!("{error}"))
     }
 }
 

@@ -220,9 +220,10 @@ impl DhtApi {
             Request::Announce { .. } => Via::Each,
             _ => Via::Any,
         };
-        let stored = match keep {
-            true => dht.keep_via(via, request).await,
-            false => dht.run_via(via, request).await,
+        let stored = if keep {
+            dht.keep_via(via, request).await
+        } else {
+            dht.run_via(via, request).await
         };
         let outcome = stored.map_err(unstored)?;
         Ok(json_reply(&stored_reply(&outcome)))

@@ -192,9 +192,10 @@ impl Driver {
                 self.give_up(now, pending, DhtError::Stopped);
             }
         }
-        self.sweep_at = match self.pending.is_empty() {
-            true => Nanos::MAX,
-            false => now + SWEEP_INTERVAL,
+        self.sweep_at = if self.pending.is_empty() {
+            Nanos::MAX
+        } else {
+            now + SWEEP_INTERVAL
         };
     }
 

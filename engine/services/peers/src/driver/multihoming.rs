@@ -85,9 +85,10 @@ impl Driver {
         let request = rounds.request.clone();
         pending.node = node;
         // If the republish limit is reached, the entry is stored only this once.
-        pending.keep = match rounds.is_republished {
-            true => self.keep_by(now, node, &request),
-            false => None,
+        pending.keep = if rounds.is_republished {
+            self.keep_by(now, node, &request)
+        } else {
+            None
         };
         pending.deadline = now.saturating_add(self.lookup_timeout);
         if let Err((pending, error)) = self.begin(now, pending, &request) {

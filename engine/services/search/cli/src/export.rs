@@ -102,9 +102,10 @@ impl Export {
         };
         for index in indexes {
             let documents = copy(&client, &index, &mut target).await?;
-            match connection.json {
-                true => print_json(&json!({"index": index.index, "documents": documents}))?,
-                false => writeln!(io::stdout(), "{}: {documents} copied", index.index)?,
+            if connection.json {
+                print_json(&json!({"index": index.index, "documents": documents}))?
+            } else {
+                writeln!(io::stdout(), "{}: {documents} copied", index.index)?
             }
         }
         Ok(())

@@ -87,12 +87,13 @@ impl Parse {
         let Parsed { query, notes } =
             parsed.map_err(|error| Failure::Incomplete(self.pointing_at(&error)))?;
         Ok(
-            match syntax == lucene::Syntax::Simple && query == Query::of(Vec::new()) {
-                true => (
+            if syntax == lucene::Syntax::Simple && query == Query::of(Vec::new()) {
+                (
                     "MatchNoDocsQuery(\"empty string passed to query parser\")".to_owned(),
                     notes,
-                ),
-                false => (query.canonical(DEFAULT_FIELD), notes),
+                )
+            } else {
+                (query.canonical(DEFAULT_FIELD), notes)
             },
         )
     }

@@ -21,9 +21,10 @@ impl Query {
             }
             Query::Best(queries, others) => {
                 let queries = joined(queries.iter().map(|query| query.nested(default)), " | ");
-                match *others == 0.0 {
-                    true => format!("({queries})"),
-                    false => format!("({queries})~{}", as_java(*others)),
+                if *others == 0.0 {
+                    format!("({queries})")
+                } else {
+                    format!("({queries})~{}", as_java(*others))
                 }
             }
             Query::Boost(query, factor) => {
@@ -42,9 +43,12 @@ impl Query {
 }
 
 fn print_test(field: &str, test: &Test, default: &str) -> String {
-    let named = |text: &str| match field == default {
-        true => text.to_owned(),
-        false => format!("{field}:{text}"),
+    let named = |text: &str| {
+        if field == default {
+            text.to_owned()
+        } else {
+            format!("{field}:{text}")
+        }
     };
     match test {
         Test::Term(text) | Test::Wildcard(text, _) => named(text),
@@ -105,9 +109,10 @@ fn as_java(factor: f32) -> String {
         return format!("{factor:?}");
     }
     let text = format!("{factor:E}");
-    match text.contains('.') {
-        true => text,
-        false => text.replace('E', ".0E"),
+    if text.contains('.') {
+        text
+    } else {
+        text.replace('E', ".0E")
     }
 }
 

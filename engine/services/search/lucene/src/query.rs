@@ -154,9 +154,10 @@ impl Query {
     /// Multiplies the score, unless the factor is 1.
     #[must_use]
     pub fn boosted(self, factor: f32) -> Query {
-        match factor == 1.0 {
-            true => self,
-            false => Query::Boost(Box::new(self), factor),
+        if factor == 1.0 {
+            self
+        } else {
+            Query::Boost(Box::new(self), factor)
         }
     }
 
@@ -219,11 +220,12 @@ impl Query {
 
     /// Rejects a clause count above [`MAX_CLAUSES`].
     pub fn check_clauses(count: usize) -> Result<(), String> {
-        match count > MAX_CLAUSES {
-            true => Err(format!(
+        if count > MAX_CLAUSES {
+            Err(format!(
                 "the query exceeds the limit of {MAX_CLAUSES} clauses; a term counts once for each field"
-            )),
-            false => Ok(()),
+            ))
+        } else {
+            Ok(())
         }
     }
 }

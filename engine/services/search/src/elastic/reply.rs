@@ -187,12 +187,13 @@ impl Reply {
                 None => selection.includes.push((*path).to_owned()),
             }
         }
-        match self.is_json() && selection != Selection::default() {
-            true => Reply {
+        if self.is_json() && selection != Selection::default() {
+            Reply {
                 body: selection.of(&self.body),
                 ..self
-            },
-            false => self,
+            }
+        } else {
+            self
         }
     }
 

@@ -216,12 +216,13 @@ impl Record {
                 .or_else(|| value("id"))
                 .unwrap_or_else(|| format!("{file}:{}", self.line)),
         };
-        match members.iter().any(|(name, _)| name == "_id") {
-            true => Ok((
+        if members.iter().any(|(name, _)| name == "_id") {
+            Ok((
                 id,
                 object(members.into_iter().filter(|(name, _)| name != "_id")),
-            )),
-            false => Ok((id, source)),
+            ))
+        } else {
+            Ok((id, source))
         }
     }
 }

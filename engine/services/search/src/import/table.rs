@@ -98,16 +98,17 @@ fn check(row: &Row<'_>, width: usize) -> Result<(), String> {
             row.line + row.extent.lines - 1
         ));
     }
-    match row
+    if row
         .cells
         .iter()
         .skip(width)
         .all(|cell| cell.text.is_empty())
     {
-        true => Ok(()),
-        false => Err(format!(
+        Ok(())
+    } else {
+        Err(format!(
             "the row has {} cells, but the header has {width}; quote cells that contain the delimiter",
             row.cells.len()
-        )),
+        ))
     }
 }

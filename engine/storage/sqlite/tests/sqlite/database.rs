@@ -59,9 +59,10 @@ fn count_word(database: &mut Database, disk: &mut dyn Disk, word: &str) -> Resul
                  ON CONFLICT (word) DO UPDATE SET seen = seen + 1",
             )?
             .execute([word])?;
-        match word.is_empty() {
-            true => Err(rusqlite::Error::InvalidQuery.into()),
-            false => Ok(()),
+        if word.is_empty() {
+            Err(rusqlite::Error::InvalidQuery.into())
+        } else {
+            Ok(())
         }
     })
 }

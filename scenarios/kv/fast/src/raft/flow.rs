@@ -244,9 +244,12 @@ impl Model {
         let is_open =
             !follower.due.ends.is_empty() && !follower.is_waiting() && message.term == self.term;
         let needs_snapshot = follower.needs_snapshot(log, self.has_changed);
-        let is_permitted = |is_valid: bool, follower: &Follower| match is_open && is_valid {
-            true => Ok(()),
-            false => Err(format!("sends {message:?} to {follower:?}")),
+        let is_permitted = |is_valid: bool, follower: &Follower| {
+            if is_open && is_valid {
+                Ok(())
+            } else {
+                Err(format!("sends {message:?} to {follower:?}"))
+            }
         };
         match message.body {
             Body::Append {

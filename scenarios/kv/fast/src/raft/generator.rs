@@ -472,13 +472,14 @@ impl Generator {
             term,
             body,
         };
-        match self.rng.chance(if kind == Kind::Replication {
+        if self.rng.chance(if kind == Kind::Replication {
             0.08
         } else {
             0.01
         }) {
-            true => Input::Malformed(self.corrupt(message)),
-            false => Input::Message(message),
+            Input::Malformed(self.corrupt(message))
+        } else {
+            Input::Message(message)
         }
     }
 

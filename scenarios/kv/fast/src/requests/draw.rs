@@ -133,9 +133,10 @@ impl<'a> Drawer<'a> {
     }
 
     fn key(&mut self) -> Bytes {
-        match self.rng.chance(0.01) {
-            true => Bytes::new(),
-            false => Bytes::from_static(self.rng.pick::<&[u8]>(&KEYS[..self.taste.keys])),
+        if self.rng.chance(0.01) {
+            Bytes::new()
+        } else {
+            Bytes::from_static(self.rng.pick::<&[u8]>(&KEYS[..self.taste.keys]))
         }
     }
 
@@ -143,9 +144,10 @@ impl<'a> Drawer<'a> {
         // Always generate both, so that a plan with only short values has otherwise identical requests.
         let short = Bytes::from_static(self.rng.pick::<&[u8]>(&VALUES));
         let length = self.rng.pick(&self.taste.edges) + 2 - self.rng.magnitude(1, 100) as usize;
-        match self.rng.unit() < self.taste.long {
-            true => vec![length as u8; length].into(),
-            false => short,
+        if self.rng.unit() < self.taste.long {
+            vec![length as u8; length].into()
+        } else {
+            short
         }
     }
 

@@ -192,12 +192,13 @@ impl Requests {
 
 impl Position {
     fn keeps(self, requested: u64) -> Result<(), KvError> {
-        match requested < self.oldest {
-            true => Err(KvError::Compacted {
+        if requested < self.oldest {
+            Err(KvError::Compacted {
                 asked: requested,
                 compact_revision: self.oldest,
-            }),
-            false => Ok(()),
+            })
+        } else {
+            Ok(())
         }
     }
 }

@@ -43,9 +43,10 @@ fn trap(s: &mut Scene<'_>, trap: Trap, name: &str, begin: &str) {
 
 /// Returns the expected verdict for an existing target, depending on whether robots.txt allows it.
 fn verdict(s: &mut Scene<'_>, path: &str) -> Verdict {
-    match s.conduct().forbids(path) {
-        true => Excluded,
-        false => Alive,
+    if s.conduct().forbids(path) {
+        Excluded
+    } else {
+        Alive
     }
 }
 

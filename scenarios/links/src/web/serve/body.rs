@@ -86,15 +86,16 @@ impl hyper::body::Body for Sending {
                 pause,
                 sleep,
                 host,
-            } => match left.is_empty() {
-                true => None,
-                false => {
+            } => {
+                if left.is_empty() {
+                    None
+                } else {
                     let pausing = sleep.get_or_insert_with(|| host.sleep(*pause));
                     ready!(pausing.as_mut().poll(cx));
                     *sleep = None;
                     Some(left.split_to(1))
                 }
-            },
+            }
         };
         Poll::Ready(frame.map(|bytes| Ok(Frame::data(bytes))))
     }

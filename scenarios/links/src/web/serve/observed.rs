@@ -160,9 +160,10 @@ impl Observed {
         let origin = record.origin;
         let mut seen = self.seen();
         let seen = &mut *seen;
-        let requester = match self.is_cluster {
-            true => IpAddr::from([0, 0, 0, 0]),
-            false => record.client,
+        let requester = if self.is_cluster {
+            IpAddr::from([0, 0, 0, 0])
+        } else {
+            record.client
         };
         let of_client = seen.attempts.entry((requester, origin)).or_default();
         let attempt = match of_client.get_mut(&record.target) {
@@ -194,9 +195,10 @@ impl Observed {
                 under_way,
             });
         }
-        match seen.records.len() < MAX_RECORDS {
-            true => seen.records.push(record),
-            false => seen.uncounted += 1,
+        if seen.records.len() < MAX_RECORDS {
+            seen.records.push(record);
+        } else {
+            seen.uncounted += 1;
         }
         let observed = self.clone();
         let in_flight = InFlight {

@@ -227,9 +227,10 @@ impl Network {
             );
         }
         let end = self.settings.lasts.as_nanos() as u64;
-        let recovery = match self.settings.has_partitions || self.workload.has_final_reads() {
-            true => RECOVERY.as_nanos() as u64,
-            false => 0,
+        let recovery = if self.settings.has_partitions || self.workload.has_final_reads() {
+            RECOVERY.as_nanos() as u64
+        } else {
+            0
         };
         self.heap.push(end + recovery, Event::Last);
         loop {

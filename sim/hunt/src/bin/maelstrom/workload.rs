@@ -94,9 +94,10 @@ impl Workload {
                 let step = |index: u64, rng: &mut SeededRng| {
                     // Rotate the keys so that lists do not grow without bound.
                     let key = rng.range(0, KEYS) + number / 100 * KEYS;
-                    match rng.chance(0.5) {
-                        true => json!(["r", key, null]),
-                        false => json!([kind, key, number * 10 + index]),
+                    if rng.chance(0.5) {
+                        json!(["r", key, null])
+                    } else {
+                        json!([kind, key, number * 10 + index])
                     }
                 };
                 let length = rng.range(1, 5);
@@ -296,10 +297,13 @@ fn operation(operation: &Operation) -> history::Operation {
         Response::Unknown => (Outcome::Unknown, &Value::Null),
     };
     let value = match kind {
-        "txn" => match body["txn"].is_array() {
-            true => body["txn"].clone(),
-            false => request["txn"].clone(),
-        },
+        "txn" => {
+            if body["txn"].is_array() {
+                body["txn"].clone()
+            } else {
+                request["txn"].clone()
+            }
+        }
         "read" => json!([request["key"], body["value"]]),
         "cas" => json!([request["key"], [request["from"], request["to"]]]),
         _ => json!([request["key"], request["value"]]),

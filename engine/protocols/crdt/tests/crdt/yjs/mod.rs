@@ -30,9 +30,12 @@ fn written(content: &Content) -> Value {
                 |Span {
                      held: content,
                      marks,
-                 }| match marks.is_empty() {
-                    true => json!({"insert": written(content)}),
-                    false => json!({"insert": written(content), "attributes": marks}),
+                 }| {
+                    if marks.is_empty() {
+                        json!({"insert": written(content)})
+                    } else {
+                        json!({"insert": written(content), "attributes": marks})
+                    }
                 },
             );
             let texts = spans.iter().filter_map(|span| match &span.held {

@@ -339,9 +339,10 @@ fn what_the_disk_machine_has_already_is_not_sent() {
             }
         };
         assert_eq!(complete.digest(), state.digest());
-        match is_corrupt {
-            false => assert!(sent < file.bytes - 17_000, "{sent}"),
-            true => assert!(sent > file.bytes, "all of it is sent after that"),
+        if is_corrupt {
+            assert!(sent > file.bytes, "all of it is sent after that")
+        } else {
+            assert!(sent < file.bytes - 17_000, "{sent}")
         }
     }
 }

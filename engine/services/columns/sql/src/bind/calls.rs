@@ -136,11 +136,12 @@ impl<'a> Planner<'a> {
         function: ExternalFunction,
         arguments: Vec<Expr>,
     ) -> Result<Expr> {
-        let argument = |(argument, ty): (Expr, &SqlType)| match ty.subtype.is_oid()
-            || argument.subtype.is_object_name()
-        {
-            true => self.convert(argument, *ty),
-            false => self.coerce(argument, *ty),
+        let argument = |(argument, ty): (Expr, &SqlType)| {
+            if ty.subtype.is_oid() || argument.subtype.is_object_name() {
+                self.convert(argument, *ty)
+            } else {
+                self.coerce(argument, *ty)
+            }
         };
         let arguments: Result<_> = arguments
             .into_iter()

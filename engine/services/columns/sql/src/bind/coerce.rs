@@ -59,11 +59,12 @@ impl Planner<'_> {
         let is_allowed = is_open(&expr)
             || common(from, to).is_some() && (!ty.is_integer() || is_whole)
             || expr.value().is_some_and(Value::is_null);
-        match is_allowed {
-            true => self.convert(expr, to),
-            false => Err(ErrorKind::Type.because(format!(
+        if is_allowed {
+            self.convert(expr, to)
+        } else {
+            Err(ErrorKind::Type.because(format!(
                 "type mismatch: found {from}, expected {to}; use CAST"
-            ))),
+            )))
         }
     }
 

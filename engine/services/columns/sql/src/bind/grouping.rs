@@ -117,9 +117,12 @@ impl<'a> Planner<'a> {
         let mut inputs = Vec::new();
         for set in sets {
             self.count_relation()?;
-            let key = |(at, (var, key)): (usize, &(Var, Expr))| match set.contains(&at) {
-                true => (*var, Expr::from(*var)),
-                false => (*var, self.omitted_key(key)),
+            let key = |(at, (var, key)): (usize, &(Var, Expr))| {
+                if set.contains(&at) {
+                    (*var, Expr::from(*var))
+                } else {
+                    (*var, self.omitted_key(key))
+                }
             };
             let mut columns: Vec<(Var, Expr)> = keys.iter().enumerate().map(key).collect();
             columns.extend(aggregates.iter().map(|(var, _)| (*var, (*var).into())));
@@ -193,9 +196,10 @@ impl<'a> Planner<'a> {
                 "using two aliases of one expression in grouping sets",
             ));
         }
-        match grouping.keys.iter().any(|key| key.uses(computed)) {
-            true => invalid("aggregate and window functions are not allowed in GROUP BY"),
-            false => Ok(grouping),
+        if grouping.keys.iter().any(|key| key.uses(computed)) {
+            invalid("aggregate and window functions are not allowed in GROUP BY")
+        } else {
+            Ok(grouping)
         }
     }
 
@@ -273,12 +277,10 @@ fn drawn_once(mut plan: Plan) -> Plan {
 
 fn bounded(sets: impl Iterator<Item = Vec<usize>>) -> Result<Vec<Vec<usize>>> {
     let sets: Vec<_> = sets.take(MAX_SETS + 1).collect();
-    match sets.len() <= MAX_SETS {
-        true => Ok(sets),
-        false => {
-            Err(ErrorKind::Limit
-                .because(format!("a query can have at most {MAX_SETS} grouping sets")))
-        }
+    if sets.len() <= MAX_SETS {
+        Ok(sets)
+    } else {
+        Err(ErrorKind::Limit.because(format!("a query can have at most {MAX_SETS} grouping sets")))
     }
 }
 

@@ -364,11 +364,12 @@ impl<'a> Planner<'a> {
 
     fn count_relation(&mut self) -> Result<()> {
         self.relations += 1;
-        match self.relations <= MAX_RELATIONS {
-            true => Ok(()),
-            false => Err(ErrorKind::Limit.because(format!(
+        if self.relations <= MAX_RELATIONS {
+            Ok(())
+        } else {
+            Err(ErrorKind::Limit.because(format!(
                 "a statement can use at most {MAX_RELATIONS} tables, subqueries and windows"
-            ))),
+            )))
         }
     }
 

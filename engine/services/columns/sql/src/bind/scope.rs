@@ -103,12 +103,13 @@ impl<'a> Planner<'a> {
     /// Binds an expression that references no table and no subquery.
     pub(super) fn bind_standalone(&mut self, written: &'a ast::Expr) -> Result<Expr> {
         let (expr, _) = self.within(Vec::new(), |planner| planner.expr(written))?;
-        match expr.columns().is_empty() {
-            true => Ok(expr),
-            false => invalid(format!(
+        if expr.columns().is_empty() {
+            Ok(expr)
+        } else {
+            invalid(format!(
                 "{} must be a constant",
                 excerpt(&written.to_string())
-            )),
+            ))
         }
     }
 

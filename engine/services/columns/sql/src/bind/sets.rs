@@ -57,9 +57,10 @@ impl SetColumn {
     }
 
     fn value(&self, element: Var) -> Expr {
-        match self.is_unquoted {
-            true => planned(":json_text", Type::Text, vec![element.into()]),
-            false => element.into(),
+        if self.is_unquoted {
+            planned(":json_text", Type::Text, vec![element.into()])
+        } else {
+            element.into()
         }
     }
 }

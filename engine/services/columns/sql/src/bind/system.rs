@@ -192,9 +192,10 @@ impl Planner<'_> {
             }
             Subtype::RegClass => {
                 let function = self.by_oid("regclassout", Type::Text, |name, _| {
-                    match self.is_visible(name) {
-                        true => quote(&name.table).into(),
-                        false => format!("{}.{}", quote(&name.schema), quote(&name.table)).into(),
+                    if self.is_visible(name) {
+                        quote(&name.table).into()
+                    } else {
+                        format!("{}.{}", quote(&name.schema), quote(&name.table)).into()
                     }
                 });
                 self.external(function, vec![oid.clone()])?

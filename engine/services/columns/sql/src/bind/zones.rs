@@ -17,9 +17,10 @@ impl Planner<'_> {
 
     /// Converts a `timestamptz` to local time. Other types are unchanged.
     pub(super) fn local(&self, time: Expr) -> Expr {
-        match self.is_zoned(time.ty) {
-            true => self.in_zone(":local", Type::Timestamp, vec![time]),
-            false => time,
+        if self.is_zoned(time.ty) {
+            self.in_zone(":local", Type::Timestamp, vec![time])
+        } else {
+            time
         }
     }
 

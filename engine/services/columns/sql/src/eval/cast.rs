@@ -90,13 +90,14 @@ pub(crate) fn cast_value(value: Value, from: Type, to: Type) -> Result<Value> {
         (Value::Float(number), Type::Bool) => return Ok((*number != 0.0).into()),
         (Value::Int(number), Type::Float32 | Type::Float64) => {
             // Beyond 53 bits, a division would round twice.
-            return match number.unsigned_abs() >> 53 == 0 && from.scale() <= Type::NARROW_DIGITS {
-                true => cast_value(
+            return if number.unsigned_abs() >> 53 == 0 && from.scale() <= Type::NARROW_DIGITS {
+                cast_value(
                     (*number as f64 / power(from.scale()) as f64).into(),
                     Type::Float64,
                     to,
-                ),
-                false => to.read(&from.show(&value)),
+                )
+            } else {
+                to.read(&from.show(&value))
             };
         }
         (Value::Float(number), Type::Float32)

@@ -408,9 +408,10 @@ fn call(function: &Function, arguments: &[Expr], ty: Type, batch: &Batch) -> Res
                 (value, _) => *value = array.get(row),
             }
         }
-        let result = match function.takes_nulls || !call.values.iter().any(Value::is_null) {
-            true => (function.run)(&mut call)?,
-            false => Value::Null,
+        let result = if function.takes_nulls || !call.values.iter().any(Value::is_null) {
+            (function.run)(&mut call)?
+        } else {
+            Value::Null
         };
         if matches!(result, Value::Int(number) if !ty.holds(untagged(number))) {
             return Err(ty.out_of_range(&format!("the result of {}", function.name())));

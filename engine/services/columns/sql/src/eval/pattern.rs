@@ -185,13 +185,14 @@ fn like(source: &str, escape: Option<char>, flags: &str) -> Result<Matcher> {
         expression += &regex::escape(&letter.to_string());
         segments.last_mut().expect("there is one").push(letter);
     }
-    Ok(match is_plain && segments.len() > 1 {
-        true => Matcher::Segments(
+    Ok(if is_plain && segments.len() > 1 {
+        Matcher::Segments(
             segments
                 .iter()
                 .map(|segment| Finder::new(segment).into_owned())
                 .collect(),
-        ),
-        false => Matcher::Regex(regex(&(expression + "$"))?),
+        )
+    } else {
+        Matcher::Regex(regex(&(expression + "$"))?)
     })
 }

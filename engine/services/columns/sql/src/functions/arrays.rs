@@ -56,9 +56,10 @@ pub(super) const ALL: &[Function] = &[
         Ok((!present(c, 0)?.is_disjoint(&present(c, 1)?)).into())
     }),
     function(":array_cat", &[ARRAY, ARRAY], Text, |c| {
-        match c.values.iter().all(Value::is_null) {
-            true => Ok(Value::Null),
-            false => c.array([c.list(0)?, c.list(1)?].concat()),
+        if c.values.iter().all(Value::is_null) {
+            Ok(Value::Null)
+        } else {
+            c.array([c.list(0)?, c.list(1)?].concat())
         }
     })
     .taking_nulls(),
@@ -209,9 +210,10 @@ impl Call {
 
     /// Returns the elements of an array argument. A null array has none.
     pub(super) fn list(&self, at: usize) -> Result<Vec<Value>> {
-        match self.values[at].is_null() {
-            true => Ok(Vec::new()),
-            false => list::read(self.element(at), &self.text(at)),
+        if self.values[at].is_null() {
+            Ok(Vec::new())
+        } else {
+            list::read(self.element(at), &self.text(at))
         }
     }
 

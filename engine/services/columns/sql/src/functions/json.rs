@@ -110,9 +110,10 @@ pub(super) const ALL: &[Function] = &[
         .repeating()
         .taking_nulls(),
     function(":json_key", &[Takes::Shown], Text, |c| {
-        match c.values[0].is_null() {
-            true => invalid("the key of a JSON object must not be null"),
-            false => Ok(json::quoted(&c.text(0)).into()),
+        if c.values[0].is_null() {
+            invalid("the key of a JSON object must not be null")
+        } else {
+            Ok(json::quoted(&c.text(0)).into())
         }
     })
     .taking_nulls(),

@@ -126,12 +126,13 @@ pub(super) const ALL: &[Function] = &[
         Ok(Value::Int(this))
     }),
     function(":whole", &[FLOAT], Int64, |c| {
-        match c.float(0).fract() == 0.0 {
-            true => cast_value(c.values[0].clone(), Float64, Int64),
-            false => invalid(format!(
+        if c.float(0).fract() == 0.0 {
+            cast_value(c.values[0].clone(), Float64, Int64)
+        } else {
+            invalid(format!(
                 "expected an integer, found {}; use CAST",
                 Float64.show(&c.values[0])
-            )),
+            ))
         }
     }),
     // The planner converts their arguments to a common type.

@@ -69,9 +69,10 @@ fn number_to_char(call: &mut Call) -> Result<Value> {
     let (digits, decimals) = shown.split_once('.').unwrap_or((shown, ""));
     // A zero before the point is omitted, unless nothing else would be left.
     let required = fraction.trim_end_matches('9').len();
-    let decimals = match is_trimmed {
-        true => &decimals[..decimals.trim_end_matches('0').len().max(required)],
-        false => decimals,
+    let decimals = if is_trimmed {
+        &decimals[..decimals.trim_end_matches('0').len().max(required)]
+    } else {
+        decimals
     };
     let digits = if digits == "0" && !decimals.is_empty() {
         ""

@@ -206,21 +206,23 @@ fn count(text: &str) -> i64 {
 }
 
 pub(crate) fn bounded(bytes: usize) -> Result<()> {
-    match bytes <= MAX_BYTES {
-        true => Ok(()),
-        false => Err(ErrorKind::Limit.because(format!(
+    if bytes <= MAX_BYTES {
+        Ok(())
+    } else {
+        Err(ErrorKind::Limit.because(format!(
             "the resulting string would exceed {MAX_BYTES} bytes"
-        ))),
+        )))
     }
 }
 
 fn octet_length(call: &mut Call) -> Result<Value> {
-    match call.types[0].is_string() {
-        true => Ok((call.values[0].bytes().len() as i64).into()),
-        false => Err(ErrorKind::Type.because(format!(
+    if call.types[0].is_string() {
+        Ok((call.values[0].bytes().len() as i64).into())
+    } else {
+        Err(ErrorKind::Type.because(format!(
             "octet_length requires text or bytea, not {}",
             call.types[0]
-        ))),
+        )))
     }
 }
 

@@ -47,9 +47,10 @@ pub(super) const ALL: &[Function] = &[
         let start = truncate(local, &unit)?;
         // An hour that occurs twice keeps its offset.
         let is_short = Interval::of_unit(&unit).is_some_and(|unit| (1..DAY).contains(&unit.micros));
-        Ok(match is_short {
-            true => utc - (local - start),
-            false => zone.to_utc(start),
+        Ok(if is_short {
+            utc - (local - start)
+        } else {
+            zone.to_utc(start)
         }
         .into())
     }),

@@ -118,9 +118,10 @@ fn through(
             parts += 1;
             parts > MAX_MOVED_PARTS
         });
-        match is_large || moved.is_random() || condition.uses(later) {
-            true => above.push(condition),
-            false => below.push(moved),
+        if is_large || moved.is_random() || condition.uses(later) {
+            above.push(condition)
+        } else {
+            below.push(moved)
         }
     }
     (below, above)

@@ -141,9 +141,10 @@ impl Reader<'_> {
                 .map(|(identity, options)| TableChange::AddIdentity(column, identity, options))?
         } else if self.takes("TYPE") || self.takes("SET DATA TYPE") {
             let (ty, _) = self.column_type()?;
-            let value = match self.takes("USING") {
-                true => self.parser.parse_expr()?,
-                false => ast::Expr::Identifier(ast::Ident::with_quote('"', &column)),
+            let value = if self.takes("USING") {
+                self.parser.parse_expr()?
+            } else {
+                ast::Expr::Identifier(ast::Ident::with_quote('"', &column))
             };
             let update = Action::Change {
                 assignments: vec![(column.clone(), value)],

@@ -68,11 +68,12 @@ impl Reader<'_> {
     fn prepare(&mut self) -> Result<ConnectionCommand> {
         self.reject(&["TRANSACTION"])?;
         let name = self.word()?;
-        let types = match self.sees_parenthesis() {
-            true => self.enclosed(|reader| {
+        let types = if self.sees_parenthesis() {
+            self.enclosed(|reader| {
                 reader.list(|reader| Ok(type_of(&reader.parser.parse_data_type()?)?.0))
-            })?,
-            false => Vec::new(),
+            })?
+        } else {
+            Vec::new()
         };
         self.expect("AS")?;
         self.reject(&["PREPARE"])?;

@@ -184,9 +184,10 @@ pub fn quote(name: &str) -> String {
         && name
             .chars()
             .all(|letter| letter.is_lowercase() || letter.is_ascii_digit() || letter == '_');
-    match is_plain && !RESERVED.split(' ').any(|word| word == name) {
-        true => name.to_owned(),
-        false => format!("\"{}\"", name.replace('"', "\"\"")),
+    if is_plain && !RESERVED.split(' ').any(|word| word == name) {
+        name.to_owned()
+    } else {
+        format!("\"{}\"", name.replace('"', "\"\""))
     }
 }
 
@@ -537,14 +538,15 @@ impl<'a> Reader<'a> {
     }
 
     fn copy(&mut self) -> Result<Statement> {
-        let query = match self.sees_parenthesis() {
-            true => self.enclosed(Reader::select)?,
-            false => match self.target()? {
+        let query = if self.sees_parenthesis() {
+            self.enclosed(Reader::select)?
+        } else {
+            match self.target()? {
                 target if self.takes("FROM STDIN") => {
                     return Ok(Statement::CopyIn(target, self.copy_options()?));
                 }
                 target => everything(&target)?,
-            },
+            }
         };
         if !self.takes("TO STDOUT") {
             return Err(ErrorKind::Unsupported.because("COPY supports only FROM STDIN and TO STDOUT; use \\copy in psql, or engine columns import"));

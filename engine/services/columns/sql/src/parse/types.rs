@@ -106,9 +106,10 @@ pub(crate) fn type_of(written: &DataType) -> Result<(SqlType, bool)> {
 
 fn element_type(written: &DataType) -> Result<SqlType> {
     let (element, _) = type_of(written)?;
-    match element.subtype.is_composite() {
-        true => Err(Error::unsupported("an array with several dimensions")),
-        false => Ok(element),
+    if element.subtype.is_composite() {
+        Err(Error::unsupported("an array with several dimensions"))
+    } else {
+        Ok(element)
     }
 }
 

@@ -145,13 +145,14 @@ impl Reader<'_> {
         alias: Option<String>,
         assignments: Assignments,
     ) -> Result<Command> {
-        let from = match self.takes(if assignments.is_empty() {
+        let from = if self.takes(if assignments.is_empty() {
             "USING"
         } else {
             "FROM"
         }) {
-            true => self.list(|reader| Ok(reader.parser.parse_table_and_joins()?))?,
-            false => Vec::new(),
+            self.list(|reader| Ok(reader.parser.parse_table_and_joins()?))?
+        } else {
+            Vec::new()
         };
         let condition = self.condition_after("WHERE")?;
         self.returning(
@@ -195,9 +196,10 @@ impl Reader<'_> {
     }
 
     fn returning(&mut self, table: Name, alias: Option<String>, action: Action) -> Result<Command> {
-        let returning = match self.takes("RETURNING") {
-            true => self.list(|reader| Ok(reader.parser.parse_select_item()?))?,
-            false => Vec::new(),
+        let returning = if self.takes("RETURNING") {
+            self.list(|reader| Ok(reader.parser.parse_select_item()?))?
+        } else {
+            Vec::new()
         };
         Ok(Write {
             alias,

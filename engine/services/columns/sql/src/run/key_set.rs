@@ -51,9 +51,10 @@ impl KeySet {
     }
 
     fn bit(&self, distance: u64) -> usize {
-        match self.span < MAX_BITS {
-            true => distance as usize,
-            false => super::keys::hash(&[distance]) as usize & (self.words.len() * 64 - 1),
+        if self.span < MAX_BITS {
+            distance as usize
+        } else {
+            super::keys::hash(&[distance]) as usize & (self.words.len() * 64 - 1)
         }
     }
 

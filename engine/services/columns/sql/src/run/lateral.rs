@@ -123,9 +123,10 @@ impl Step for Series {
         let mut values = Builder::new(self.ty);
         let mut rows = 0;
         while rows < BATCH_ROWS && (step == 0 || next.cmp(&last) != step.cmp(&0)) {
-            let after = match self.ty.is_timestamp() {
-                true => self.zone.after(next as i64, Interval::unpack(step)),
-                false => next.saturating_add(step),
+            let after = if self.ty.is_timestamp() {
+                self.zone.after(next as i64, Interval::unpack(step))
+            } else {
+                next.saturating_add(step)
             };
             if step == 0 || after.cmp(&next) != step.cmp(&0) {
                 let message = "the step of generate_series must not be zero, or change direction";

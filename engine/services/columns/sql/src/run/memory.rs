@@ -98,11 +98,12 @@ impl Drop for Reservation {
 
 /// Checks that a row count fits the 32-bit indexes used for rows in memory.
 pub(super) fn check_rows(rows: usize) -> Result<()> {
-    match rows < i32::MAX as usize {
-        true => Ok(()),
-        false => Err(ErrorKind::Limit.because(format!(
+    if rows < i32::MAX as usize {
+        Ok(())
+    } else {
+        Err(ErrorKind::Limit.because(format!(
             "a query operator can hold at most {} rows",
             i32::MAX
-        ))),
+        )))
     }
 }

@@ -59,9 +59,10 @@ pub struct Scanned {
 impl Context<'_> {
     /// Returns an error if the query has been cancelled.
     pub fn check(&self) -> Result<()> {
-        match (self.is_wanted)() {
-            true => Ok(()),
-            false => Err(ErrorKind::Cancelled.because("the statement was cancelled")),
+        if (self.is_wanted)() {
+            Ok(())
+        } else {
+            Err(ErrorKind::Cancelled.because("the statement was cancelled"))
         }
     }
 }

@@ -242,13 +242,14 @@ impl Prober {
                 build_side.has_partner[*right as usize].store(true, Relaxed);
             }
         }
-        Ok(match spec.kind.shows_left() && spec.kind.shows_right() {
-            true => paired(
+        Ok(if spec.kind.shows_left() && spec.kind.shows_right() {
+            paired(
                 (&probe.batch, &lefts),
                 (&build_side.rows, &rights),
                 &spec.outputs,
-            ),
-            false => Batch::default(),
+            )
+        } else {
+            Batch::default()
         })
     }
 

@@ -183,19 +183,19 @@ impl Walk<'_> {
             }
             (Edge::Reach(argument), Some(key)) if !key.is_null(self.rows[at] as usize) => {
                 let (reach, order) = (self.argument(argument, at), &self.window.order[0]);
-                self.rows
-                    .partition_point(|row| match key.is_null(*row as usize) {
-                        true => order.nulls_first,
-                        false => {
-                            let ordering = key.compare_with(*row as usize, &reach);
-                            (if order.descending {
-                                ordering.reverse()
-                            } else {
-                                ordering
-                            } as isize)
-                                < side as isize
-                        }
-                    })
+                self.rows.partition_point(|row| {
+                    if key.is_null(*row as usize) {
+                        order.nulls_first
+                    } else {
+                        let ordering = key.compare_with(*row as usize, &reach);
+                        (if order.descending {
+                            ordering.reverse()
+                        } else {
+                            ordering
+                        } as isize)
+                            < side as isize
+                    }
+                })
             }
             _ => peers,
         }

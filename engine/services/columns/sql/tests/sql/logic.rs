@@ -45,9 +45,10 @@ fn check_record(
             .iter()
             .zip(&other)
             .all(|(left, other)| is_same_value(left, other));
-    match is_same && head.strip_prefix("query ").unwrap_or_default() == types {
-        true => Ok(()),
-        false => Err(format!("found types {types} and rows\n{found}")),
+    if is_same && head.strip_prefix("query ").unwrap_or_default() == types {
+        Ok(())
+    } else {
+        Err(format!("found types {types} and rows\n{found}"))
     }
 }
 

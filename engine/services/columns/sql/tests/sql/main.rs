@@ -34,9 +34,12 @@ fn is_same_value(left: &str, other: &str) -> bool {
             .map_or(0, |(_, decimals)| decimals.trim_end_matches('0').len())
     };
     let is_inexact = |text: &str| decimals(text) > 8;
-    let trimmed = |text: &str| match text.contains('.') {
-        true => text.trim_end_matches('0').trim_end_matches('.').to_owned(),
-        false => text.to_owned(),
+    let trimmed = |text: &str| {
+        if text.contains('.') {
+            text.trim_end_matches('0').trim_end_matches('.').to_owned()
+        } else {
+            text.to_owned()
+        }
     };
     let is_number = |text: &str| text.parse::<f64>().is_ok();
     left == other

@@ -393,12 +393,13 @@ impl Sitemap {
             }
             for part in check_file(source.as_ref(), &mut faulty)? {
                 let path = Path::new(source).with_file_name(&part);
-                match real_path(&path).is_some() {
-                    true => drop(check_file(&path, &mut faulty)?),
-                    false => writeln!(
+                if real_path(&path).is_some() {
+                    drop(check_file(&path, &mut faulty)?)
+                } else {
+                    writeln!(
                         io::stdout(),
                         "{source}: {part} is not in the same directory and was not checked"
-                    )?,
+                    )?
                 }
             }
         }
@@ -424,9 +425,10 @@ fn check_file(path: &Path, faulty: &mut usize) -> io::Result<Vec<String>> {
     for fault in &checked.faults {
         writeln!(out, "{name}:{}: {}", fault.line, fault.message)?;
     }
-    match checked.faults.is_empty() {
-        true => writeln!(out, "{name}: valid, {} entries", checked.entries)?,
-        false => *faulty += 1,
+    if checked.faults.is_empty() {
+        writeln!(out, "{name}: valid, {} entries", checked.entries)?;
+    } else {
+        *faulty += 1;
     }
     Ok(checked
         .parts

@@ -84,13 +84,16 @@ impl Source {
                     Ok(())
                 })?;
             } else {
-                let read = open_input(path).and_then(|mut input| match name.ends_with(".gz") {
-                    true => read_list(
-                        &name,
-                        &mut flate2::read::MultiGzDecoder::new(input),
-                        &mut |page| filling.add(Ok(page)),
-                    ),
-                    false => read_list(&name, &mut input, &mut |page| filling.add(Ok(page))),
+                let read = open_input(path).and_then(|mut input| {
+                    if name.ends_with(".gz") {
+                        read_list(
+                            &name,
+                            &mut flate2::read::MultiGzDecoder::new(input),
+                            &mut |page| filling.add(Ok(page)),
+                        )
+                    } else {
+                        read_list(&name, &mut input, &mut |page| filling.add(Ok(page)))
+                    }
                 });
                 read.map_err(in_file(path))?;
             }
@@ -171,9 +174,10 @@ impl Source {
             names.retain(|name| *name != own);
             site.aliases
                 .extend(names.into_iter().map(|alias| (alias, own.clone())));
-            match Url::parse(&own).is_ok_and(|own| robots.allows(own.path())) {
-                true => drop(site.pages.insert(own, facts)),
-                false => site.forbidden.push(own),
+            if Url::parse(&own).is_ok_and(|own| robots.allows(own.path())) {
+                drop(site.pages.insert(own, facts))
+            } else {
+                site.forbidden.push(own)
             }
         }
         Ok(())

@@ -45,9 +45,10 @@ pub fn split(cell: &str) -> Option<Spelling<'_>> {
     let (date, (clock, zone)) = (&cell[..start], clock(&cell[start..])?);
     // C and Java write the year last: `Mon Mar 2 14:05:06 CET 2026`.
     let (before, last) = zone.rsplit_once(' ').unwrap_or(("", zone));
-    let (date, zone) = match last.len() == 4 && is_digits(last) {
-        true => (format!("{date} {last}").into(), before),
-        false => (date.into(), zone),
+    let (date, zone) = if last.len() == 4 && is_digits(last) {
+        (format!("{date} {last}").into(), before)
+    } else {
+        (date.into(), zone)
     };
     Some(Spelling {
         date,

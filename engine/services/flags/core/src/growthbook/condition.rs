@@ -387,12 +387,13 @@ fn padded(version: &Value) -> String {
     let text = text.split('+').next().unwrap_or_default();
     let mut parts: Vec<String> = text
         .split(['-', '.'])
-        .map(
-            |part| match !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit()) {
-                true => format!("{part:>5}"),
-                false => part.to_owned(),
-            },
-        )
+        .map(|part| {
+            if !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit()) {
+                format!("{part:>5}")
+            } else {
+                part.to_owned()
+            }
+        })
         .collect();
     if parts.len() == 3 {
         parts.push("~".to_owned());

@@ -294,9 +294,10 @@ impl Feature {
                 return Found::new(variant.as_ref(), Reason::TargetingMatch);
             }
         }
-        let reason = match self.rules.is_empty() {
-            true => Reason::Static,
-            false => Reason::Default,
+        let reason = if self.rules.is_empty() {
+            Reason::Static
+        } else {
+            Reason::Default
         };
         Found::new(self.default.as_ref(), reason)
     }

@@ -29,9 +29,10 @@ pub(crate) fn feature(set: &FlagSet, flag: &Flag) -> Result<Value, String> {
     for case in cases(set, flag)? {
         let own = condition(&case.when);
         let others = off.iter().map(|off| json!({ "$not": off }));
-        let condition = match off.is_empty() {
-            true => own.clone(),
-            false => json!({"$and": others.chain([own.clone()]).collect::<Value>()}),
+        let condition = if off.is_empty() {
+            own.clone()
+        } else {
+            json!({"$and": others.chain([own.clone()]).collect::<Value>()})
         };
         match case.then {
             Then::Variant(name) => match value(name) {

@@ -182,9 +182,10 @@ impl Toggle {
         time: u64,
         rng: Option<&AtomicU64>,
     ) -> FlagEvaluation<'a> {
-        let reason = match self.strategies.is_empty() && !self.has_variants() {
-            true => Reason::Static,
-            false => Reason::TargetingMatch,
+        let reason = if self.strategies.is_empty() && !self.has_variants() {
+            Reason::Static
+        } else {
+            Reason::TargetingMatch
         };
         let context = Context {
             all: context,
@@ -222,12 +223,13 @@ impl Toggle {
             return State::Off;
         }
         let mut strategies = self.strategies.iter();
-        let own = match self.strategies.is_empty() {
-            true => None,
-            false => match strategies.find(|strategy| strategy.holds(context)) {
+        let own = if self.strategies.is_empty() {
+            None
+        } else {
+            match strategies.find(|strategy| strategy.holds(context)) {
                 Some(strategy) => strategy.variants.choose(context),
                 None => return State::Off,
-            },
+            }
         };
         State::On(own.or_else(|| self.variants.choose(context)))
     }
@@ -245,9 +247,10 @@ impl Parent {
         if !toggle.parents.is_empty() {
             return false;
         }
-        let state = match flag.is_on {
-            true => toggle.state(set, context),
-            false => State::Off,
+        let state = if flag.is_on {
+            toggle.state(set, context)
+        } else {
+            State::Off
         };
         let expected = self.variants.as_ref().filter(|names| !names.is_empty());
         match (state, expected) {

@@ -40,9 +40,10 @@ pub(crate) fn feature(set: &FlagSet, flag: &Flag) -> Result<Value, String> {
                     off.push(when);
                     continue;
                 };
-                let variants = match is_boolean {
-                    true => json!([]),
-                    false => json!([variant(name, value, 1_000, "default")]),
+                let variants = if is_boolean {
+                    json!([])
+                } else {
+                    json!([variant(name, value, 1_000, "default")])
                 };
                 ("default", json!({}), variants)
             }
@@ -51,17 +52,16 @@ pub(crate) fn feature(set: &FlagSet, flag: &Flag) -> Result<Value, String> {
             }
             Then::Split(shares) => {
                 let by = renamed(shares.by)?;
-                let (percent, variants) = match is_boolean {
-                    true => (percent(flag, &shares)?, json!([])),
-                    false => {
-                        let parts = shares.parts.iter().map(|(name, weight)| {
-                            let (name, value) = flag
-                                .variant(name)
-                                .ok_or("a rule selects an unknown variant")?;
-                            Ok(variant(name, value, *weight, by))
-                        });
-                        (100, parts.collect::<Result<Value, String>>()?)
-                    }
+                let (percent, variants) = if is_boolean {
+                    (percent(flag, &shares)?, json!([]))
+                } else {
+                    let parts = shares.parts.iter().map(|(name, weight)| {
+                        let (name, value) = flag
+                            .variant(name)
+                            .ok_or("a rule selects an unknown variant")?;
+                        Ok(variant(name, value, *weight, by))
+                    });
+                    (100, parts.collect::<Result<Value, String>>()?)
                 };
                 let parameters =
                     json!({"rollout": percent.to_string(), "stickiness": by, "groupId": flag.key});
@@ -177,11 +177,14 @@ fn rows(condition: &Condition<'_>, sign: Sign) -> Result<Vec<Row>, String> {
 }
 
 fn constraint(name: &str, test: &Test<'_>, sign: Sign) -> Result<Value, String> {
-    let text = |text: &str| match text.trim() == text && !text.is_empty() {
-        true => Ok(text.to_owned()),
-        false => Err(format!(
-            "`{text}` is empty or has leading or trailing whitespace"
-        )),
+    let text = |text: &str| {
+        if text.trim() == text && !text.is_empty() {
+            Ok(text.to_owned())
+        } else {
+            Err(format!(
+                "`{text}` is empty or has leading or trailing whitespace"
+            ))
+        }
     };
     let (operator, values, value) = match test {
         Test::In(operand) => {

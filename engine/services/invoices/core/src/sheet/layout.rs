@@ -176,18 +176,17 @@ fn closing(record: &Record, columns: &Columns, above: &[&Record]) -> Option<Sum>
         };
         let kinds: Vec<Word> = words.iter().filter_map(kind).collect();
         let has = |word| kinds.contains(&word);
-        let is_closing = match kinds.len() == words.len() {
-            true => has(Word::Total) || !is_item,
+        let is_closing = if kinds.len() == words.len() {
+            has(Word::Total) || !is_item
+        } else {
             // A label such as `Subtotal design` closes a section.
-            false => {
-                let mut start = words
-                    .iter()
-                    .map(kind)
-                    .skip_while(|word| *word == Some(Word::Filler));
-                let may_be_item =
-                    has_number(&columns.quantity) || cell(record, &columns.product).is_some();
-                start.next() == Some(Some(Word::Total)) && !may_be_item && !above.is_empty()
-            }
+            let mut start = words
+                .iter()
+                .map(kind)
+                .skip_while(|word| *word == Some(Word::Filler));
+            let may_be_item =
+                has_number(&columns.quantity) || cell(record, &columns.product).is_some();
+            start.next() == Some(Some(Word::Total)) && !may_be_item && !above.is_empty()
         };
         let has_part = |part| words.iter().any(|word| word.starts_with(part));
         let is_sum = [Word::Total, Word::Due, Word::Net, Word::Gross]

@@ -79,9 +79,10 @@ fn notifications_and_statements_together_give_the_closing_balance() {
                     !line.text.is_empty() && (line.payer.is_some() || line.amount > number("0")),
                     "{name}"
                 );
-                match seen.insert(line.id) {
-                    true => sum += line.amount.0,
-                    false => again += 1,
+                if seen.insert(line.id) {
+                    sum += line.amount.0;
+                } else {
+                    again += 1;
                 }
             }
         }

@@ -40,9 +40,10 @@ fn payload(document: &Document, cents: i64) -> Option<String> {
     let amount = Currency::EUR.major(cents);
     let compact = reference.replace(' ', "");
     // A creditor reference and free text each have a line, and only one of them may be filled.
-    let remittance = match is_creditor_reference(&compact) {
-        true => compact,
-        false => format!("\n{reference}"),
+    let remittance = if is_creditor_reference(&compact) {
+        compact
+    } else {
+        format!("\n{reference}")
     };
     Some(format!(
         "BCD\n002\n1\nSCT\n{bic}\n{name}\n{iban}\nEUR{amount}\n\n{remittance}"

@@ -196,9 +196,10 @@ impl<'a> Layout<'a> {
             );
         }
         let mut head = Block::row([self.brand(), title.padded(TITLE_TOP, 0.0)]);
-        let (window, facts) = match WINDOW_ON_THE_RIGHT.contains(&self.country) {
-            true => (RIGHT_HALF, LEFT_HALF),
-            false => (LEFT_HALF, RIGHT_HALF),
+        let (window, facts) = if WINDOW_ON_THE_RIGHT.contains(&self.country) {
+            (RIGHT_HALF, LEFT_HALF)
+        } else {
+            (LEFT_HALF, RIGHT_HALF)
         };
         let overflow = (head.height + GUTTER - FACTS_TOP).max(0.0);
         let sender = self.excerpt(&self.sheet.seller.join("\u{a0}· "), 3, window);

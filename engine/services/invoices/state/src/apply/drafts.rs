@@ -111,9 +111,10 @@ impl ApplyContext<'_, '_> {
         }
         let number = self.check(&document, draft.series.as_deref())?;
         self.issue(invoice, document, &number)?;
-        match draft.send {
-            true => self.send(invoice, Vec::new()),
-            false => Ok(()),
+        if draft.send {
+            self.send(invoice, Vec::new())
+        } else {
+            Ok(())
         }
     }
 

@@ -77,9 +77,10 @@ impl ApplyContext<'_, '_> {
             )));
         }
         self.check_sender()?;
-        let to = match summary.sent_to.is_empty() {
-            true => vec![self.mail_address(&summary.customer)?],
-            false => summary.sent_to.clone(),
+        let to = if summary.sent_to.is_empty() {
+            vec![self.mail_address(&summary.customer)?]
+        } else {
+            summary.sent_to.clone()
         };
         Ok(self.mail_reminder(invoice, to)?)
     }

@@ -96,9 +96,10 @@ impl ApplyContext<'_, '_> {
         };
         self.notify_webhooks(invoice.row_id, &event, payload)?;
         let is_newly_overdue = after.status == Status::Overdue && before.status != Status::Overdue;
-        match is_newly_overdue && kind != EventKind::Overdue {
-            true => self.record_since(after.clone(), invoice, EventKind::Overdue, None, None),
-            false => Ok(()),
+        if is_newly_overdue && kind != EventKind::Overdue {
+            self.record_since(after.clone(), invoice, EventKind::Overdue, None, None)
+        } else {
+            Ok(())
         }
     }
 

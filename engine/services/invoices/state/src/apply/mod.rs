@@ -160,11 +160,12 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
 
     /// Rejects a date that is probably a typo.
     fn plausible(&self, member: &str, date: Date, days_ahead: i64) -> Applied<Date> {
-        match date.parts().0 >= 2000 && date <= self.today.plus(days_ahead) {
-            true => Ok(date),
-            false => Err(invalid(format!(
+        if date.parts().0 >= 2000 && date <= self.today.plus(days_ahead) {
+            Ok(date)
+        } else {
+            Err(invalid(format!(
                 "`{member}`: {date} is before 2000, or more than {days_ahead} days ahead"
-            ))),
+            )))
         }
     }
 

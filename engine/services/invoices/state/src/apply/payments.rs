@@ -134,15 +134,16 @@ impl ApplyContext<'_, '_> {
             .iter()
             .find(|known| Some(&known.id) == request.id.as_ref())
         {
-            return match amount.map_or(known.amount.signum() == sign, |amount| {
+            return if amount.map_or(known.amount.signum() == sign, |amount| {
                 known.amount == sign * amount
             }) {
-                true => Ok(None),
-                false => Err(conflict(format!(
+                Ok(None)
+            } else {
+                Err(conflict(format!(
                     "`id`: `{}` is already used by a payment of {}",
                     known.id,
                     invoice.summary.currency.show(known.amount)
-                ))),
+                )))
             };
         }
         self.check_unambiguous(invoice, request.amount)?;

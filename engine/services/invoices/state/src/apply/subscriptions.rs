@@ -247,11 +247,12 @@ impl ApplyContext<'_, '_> {
             .pending
             .extend(prorated(&lines, rest, days, currency, remaining, (1, 1)));
         (subscription.billed, subscription.current) = (lines, Some(rest));
-        match subscription.pending.len() > MAX_PENDING {
-            true => Err(conflict(format!(
+        if subscription.pending.len() > MAX_PENDING {
+            Err(conflict(format!(
                 "the changes would add more than {MAX_PENDING} proration lines to the next invoice"
-            ))),
-            false => Ok(()),
+            )))
+        } else {
+            Ok(())
         }
     }
 
@@ -339,12 +340,10 @@ impl ApplyContext<'_, '_> {
             subscription.billed_by,
             subscription.fault,
         ) = (invoice.summary.number, Some(invoice.summary.id), None);
-        match is_last {
-            true => subscription.status = Status::Ended,
-            false => {
-                (subscription.periods, subscription.current) =
-                    (subscription.periods + 1, Some(period))
-            }
+        if is_last {
+            subscription.status = Status::Ended;
+        } else {
+            (subscription.periods, subscription.current) = (subscription.periods + 1, Some(period));
         }
         Ok(())
     }

@@ -185,9 +185,10 @@ fn check_iban(member: &str, text: &str) -> Result<String, String> {
 }
 
 pub(super) fn check_days(days: Option<u32>) -> Result<(), String> {
-    match days.is_some_and(|days| days > MAX_DAYS) {
-        true => Err(format!("`due_days` must be at most {MAX_DAYS}")),
-        false => Ok(()),
+    if days.is_some_and(|days| days > MAX_DAYS) {
+        Err(format!("`due_days` must be at most {MAX_DAYS}"))
+    } else {
+        Ok(())
     }
 }
 

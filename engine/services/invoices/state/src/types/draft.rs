@@ -303,11 +303,12 @@ pub(super) fn normalize_lines(lines: &mut [DraftLine]) -> Result<(), String> {
 }
 
 fn check_count(lines: usize) -> Result<(), String> {
-    match lines > MAX_LINES {
-        true => Err(format!(
+    if lines > MAX_LINES {
+        Err(format!(
             "`lines`: at most {MAX_LINES} are allowed, got {lines}"
-        )),
-        false => Ok(()),
+        ))
+    } else {
+        Ok(())
     }
 }
 

@@ -130,11 +130,12 @@ pub(super) fn text_or_number<'de, D: Deserializer<'de>>(
 /// Validates a client-chosen id.
 pub(crate) fn check_id(id: &str) -> Result<(), String> {
     let is_plain = id.trim() == id && !id.contains(char::is_control) && !matches!(id, "." | "..");
-    match is_plain && (1..=MAX_ID).contains(&id.len()) {
-        true => Ok(()),
-        false => Err(format!(
+    if is_plain && (1..=MAX_ID).contains(&id.len()) {
+        Ok(())
+    } else {
+        Err(format!(
             "`id` must be a single line of 1 to {MAX_ID} bytes, without leading or trailing spaces"
-        )),
+        ))
     }
 }
 
@@ -142,11 +143,12 @@ pub(crate) fn check_id(id: &str) -> Result<(), String> {
 #[doc(hidden)]
 pub fn check_own_id(id: &str) -> Result<(), String> {
     check_id(id)?;
-    match id.contains(':') || RESERVED.contains(&id) {
-        true => Err(format!(
+    if id.contains(':') || RESERVED.contains(&id) {
+        Err(format!(
             "`id` cannot be `{id}`: it must not contain a colon or be a reserved API path segment"
-        )),
-        false => Ok(()),
+        ))
+    } else {
+        Ok(())
     }
 }
 
@@ -185,12 +187,13 @@ pub(super) fn check_country(member: &str, country: &str) -> Result<String, Strin
 /// Checks a unit, given as a word or a code, and returns its code.
 pub(super) fn check_unit(member: &str, unit: &str) -> Result<String, String> {
     let code = holdfast_invoice::unit_code(unit).unwrap_or(unit.trim());
-    match holdfast_en16931::codes::is_unit(code) {
-        true => Ok(code.to_owned()),
-        false => Err(format!(
+    if holdfast_en16931::codes::is_unit(code) {
+        Ok(code.to_owned())
+    } else {
+        Err(format!(
             "`{member}`: BR-CL-23: `{unit}` is not a valid unit. Use a word such as piece, hour, day or kg, or a code \
              from UN/ECE Recommendation 20"
-        )),
+        ))
     }
 }
 
@@ -200,11 +203,12 @@ pub(super) fn check_vat_id(member: &str, id: &str) -> Result<String, String> {
     let has_country = compact
         .get(..2)
         .is_some_and(holdfast_en16931::codes::is_vat_prefix);
-    match has_country && compact.len() > 3 {
-        true => Ok(compact),
-        false => Err(format!(
+    if has_country && compact.len() > 3 {
+        Ok(compact)
+    } else {
+        Err(format!(
             "`{member}`: BR-CO-09: `{id}` must begin with a two-letter country prefix, as in DE123456789"
-        )),
+        ))
     }
 }
 

@@ -327,8 +327,9 @@ async fn debians_etcdctl_works() {
     if holdfast_fixtures::left_out() {
         return;
     }
-    match Path::new(DEBIANS).is_file() {
-        true => check("etcdctl 3.4", DEBIANS.into()).await,
-        false => skip("etcdctl 3.4: Debian's etcd-client is not installed"),
+    if Path::new(DEBIANS).is_file() {
+        check("etcdctl 3.4", DEBIANS.into()).await
+    } else {
+        skip("etcdctl 3.4: Debian's etcd-client is not installed")
     }
 }

@@ -110,9 +110,10 @@ impl<'a> Op<'a> {
         {
             allow(Need::Lease(*lease))?;
         }
-        match returns_previous {
-            true => allow(Need::Read(key, end)),
-            false => Ok(()),
+        if returns_previous {
+            allow(Need::Read(key, end))
+        } else {
+            Ok(())
         }
     }
 

@@ -230,9 +230,10 @@ impl Kv {
 
     fn set_alarm(&mut self, alarm: (u64, i32), is_raised: bool) -> AlarmResponse {
         let alarms = Arc::make_mut(&mut self.metadata.alarms);
-        let is_reported = match is_raised {
-            true => alarms.insert(alarm) | true,
-            false => alarms.remove(&alarm),
+        let is_reported = if is_raised {
+            alarms.insert(alarm) | true
+        } else {
+            alarms.remove(&alarm)
         };
         let alarm = AlarmMember {
             member_id: alarm.0,
@@ -249,9 +250,10 @@ impl Kv {
     }
 
     fn check_space(&self) -> Result<(), Error> {
-        match self.has_alarm(AlarmType::NOSPACE) {
-            true => Err(Error::NO_SPACE),
-            false => Ok(()),
+        if self.has_alarm(AlarmType::NOSPACE) {
+            Err(Error::NO_SPACE)
+        } else {
+            Ok(())
         }
     }
 
@@ -281,9 +283,10 @@ impl Kv {
         let Some(rights) = self.metadata.users.rights(principal)? else {
             return Ok(());
         };
-        match self.has_right(need, &|kind, keys| rights.cover(kind, keys)) {
-            true => Ok(()),
-            false => Err(Error::PERMISSION_DENIED),
+        if self.has_right(need, &|kind, keys| rights.cover(kind, keys)) {
+            Ok(())
+        } else {
+            Err(Error::PERMISSION_DENIED)
         }
     }
 

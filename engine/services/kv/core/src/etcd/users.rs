@@ -178,9 +178,10 @@ impl Users {
 
     /// Rejects removing the root user or role while authentication is enabled.
     fn keep_root(&self, names: &[&String]) -> Result<(), Error> {
-        match self.is_on && names.iter().all(|name| *name == ROOT) {
-            true => Err(Error::INVALID_AUTH_MANAGEMENT),
-            false => Ok(()),
+        if self.is_on && names.iter().all(|name| *name == ROOT) {
+            Err(Error::INVALID_AUTH_MANAGEMENT)
+        } else {
+            Ok(())
         }
     }
 

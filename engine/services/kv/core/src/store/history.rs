@@ -68,9 +68,10 @@ impl Kv {
         let mut count = 0;
         self.visit_marks(self.compact_revision.max(revision + 1), |_, marks| {
             count += marks.len() as u64;
-            match count < limit {
-                true => ControlFlow::Continue(()),
-                false => ControlFlow::Break(()),
+            if count < limit {
+                ControlFlow::Continue(())
+            } else {
+                ControlFlow::Break(())
             }
         });
         count

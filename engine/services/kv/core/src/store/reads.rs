@@ -185,9 +185,12 @@ impl Kv {
             };
             budget.charge_message(bytes).map_err(|_| TOO_MUCH)?;
         }
-        let message = |pair: Pair<'_>| match request.keys_only {
-            true => pair.message(Bytes::new()),
-            false => self.message(pair),
+        let message = |pair: Pair<'_>| {
+            if request.keys_only {
+                pair.message(Bytes::new())
+            } else {
+                self.message(pair)
+            }
         };
         response.kvs = pairs.into_iter().map(message).collect();
         Ok(response)

@@ -50,9 +50,10 @@ impl Kv {
     pub(crate) fn execute_put(&mut self, request: &PutRequest) -> Result<PutResponse, Error> {
         self.check_lease(request)?;
         self.check_present(request)?;
-        let value = match request.value.len() >= SHARED_BYTES.max(8 * request.key.len()) {
-            true => request.value.clone(),
-            false => Bytes::copy_from_slice(&request.value),
+        let value = if request.value.len() >= SHARED_BYTES.max(8 * request.key.len()) {
+            request.value.clone()
+        } else {
+            Bytes::copy_from_slice(&request.value)
         };
         self.at_once(Budget::of_order(), |store, batch| {
             store.put_step(request, value, batch)
@@ -172,16 +173,18 @@ impl Kv {
     }
 
     fn check_lease(&self, put: &PutRequest) -> Result<(), Error> {
-        match put.lease == 0 || self.metadata.leases.get(put.lease).is_some() {
-            true => Ok(()),
-            false => Err(Error::LEASE_NOT_FOUND),
+        if put.lease == 0 || self.metadata.leases.get(put.lease).is_some() {
+            Ok(())
+        } else {
+            Err(Error::LEASE_NOT_FOUND)
         }
     }
 
     fn check_present(&self, put: &PutRequest) -> Result<(), Error> {
-        match (put.ignore_value || put.ignore_lease) && self.pair_at(&put.key, NOW).is_none() {
-            true => Err(Error::KEY_NOT_FOUND),
-            false => Ok(()),
+        if (put.ignore_value || put.ignore_lease) && self.pair_at(&put.key, NOW).is_none() {
+            Err(Error::KEY_NOT_FOUND)
+        } else {
+            Ok(())
         }
     }
 

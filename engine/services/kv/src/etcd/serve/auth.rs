@@ -115,9 +115,10 @@ impl Etcd {
                     options,
                     hashed_password,
                 } = read(request)?;
-                let password = match options.is_some_and(|options| options.no_password) {
-                    true => None,
-                    false => Some(self.hash(password, &hashed_password).await?),
+                let password = if options.is_some_and(|options| options.no_password) {
+                    None
+                } else {
+                    Some(self.hash(password, &hashed_password).await?)
                 };
                 UserChange::AddUser(name, password)
             }

@@ -33,9 +33,10 @@ const SWEEP_PAUSE: Duration = Duration::from_millis(2);
 
 /// Returns the number of changes per sweep step when there are no writes.
 pub(super) fn least_step(store: &Kv) -> u64 {
-    match store.has_files() {
-        true => SWEEP_CHANGES_IN_FILES,
-        false => SWEEP_CHANGES,
+    if store.has_files() {
+        SWEEP_CHANGES_IN_FILES
+    } else {
+        SWEEP_CHANGES
     }
 }
 

@@ -86,9 +86,10 @@ impl Caller {
 
     /// Rejects an API key that lacks a permission. The store checks the permissions of etcd users.
     pub(super) fn check_scope(&self, store: &Kv, need: Need<'_>) -> Result<(), Error> {
-        match store.has_right(need, &|kind, keys| self.has_scope(kind, keys)) {
-            true => Ok(()),
-            false => Err(Error::PERMISSION_DENIED),
+        if store.has_right(need, &|kind, keys| self.has_scope(kind, keys)) {
+            Ok(())
+        } else {
+            Err(Error::PERMISSION_DENIED)
         }
     }
 

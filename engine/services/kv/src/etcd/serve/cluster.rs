@@ -115,14 +115,15 @@ impl Etcd {
     }
 
     fn describe(&self, store: &Kv, member: &MemberStatus) -> Member {
-        let card = match member.id == self.parts.node {
-            true => self.own_card(store),
-            false => store
+        let card = if member.id == self.parts.node {
+            self.own_card(store)
+        } else {
+            store
                 .metadata
                 .cards
                 .get(&member.id)
                 .cloned()
-                .unwrap_or_default(),
+                .unwrap_or_default()
         };
         let scheme = if card.has_peer_tls { "https" } else { "http" };
         Member {

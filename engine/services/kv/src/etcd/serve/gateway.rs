@@ -260,9 +260,10 @@ impl Etcd {
     pub async fn health(&self, query: Option<&str>) -> Response<ReplyBody> {
         let has_param =
             |part: &str| query.is_some_and(|all| all.split('&').any(|param| param == part));
-        let store = match has_param("serializable=true") {
-            true => Ok(self.local().await),
-            false => self.host.timeout(HEALTHY_WITHIN, self.current()).await,
+        let store = if has_param("serializable=true") {
+            Ok(self.local().await)
+        } else {
+            self.host.timeout(HEALTHY_WITHIN, self.current()).await
         };
         let reason = match store {
             Ok(Ok(store)) => {

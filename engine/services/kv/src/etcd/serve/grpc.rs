@@ -128,9 +128,10 @@ impl Body for ResponseBody {
                 }
             }
         }
-        let chunk = match self.left.len() > CHUNK_BYTES {
-            true => self.left.split_to(CHUNK_BYTES),
-            false => std::mem::take(&mut self.left),
+        let chunk = if self.left.len() > CHUNK_BYTES {
+            self.left.split_to(CHUNK_BYTES)
+        } else {
+            std::mem::take(&mut self.left)
         };
         let sent = &self.etcd.calls.sent_bytes;
         sent.fetch_add(chunk.len() as u64, Ordering::Relaxed);

@@ -42,9 +42,10 @@ impl Etcd {
         execute: impl Fn(&mut Kv, Budget) -> Result<A, Error> + Send + Sync + 'static,
     ) -> Result<Bytes, Error> {
         let limit = self.parts.config.answer_bytes;
-        let keys = match store.has_files() {
-            true => SHORT_KEYS_IN_FILES,
-            false => SHORT_KEYS,
+        let keys = if store.has_files() {
+            SHORT_KEYS_IN_FILES
+        } else {
+            SHORT_KEYS
         };
         match execute(&mut store, Budget::within(keys, SHORT_BYTES.min(limit))) {
             Err(error) if error == TOO_MUCH => {}
@@ -63,12 +64,13 @@ impl Etcd {
             long => return long,
         }
         let _turn = self.large_reads.acquire().await;
-        within(limit)
-            .await
-            .map_err(|error| match error == TOO_MUCH {
-                true => too_large(limit),
-                false => error,
-            })
+        within(limit).await.map_err(|error| {
+            if error == TOO_MUCH {
+                too_large(limit)
+            } else {
+                error
+            }
+        })
     }
 
     /// Authorizes a read-only request and returns the snapshot to serve it from.

@@ -88,9 +88,10 @@ fn still_leads(leader: &LeaderKey) -> Compare {
 
 /// Drops the code of a lease-not-found error, as etcd does because its locks are clients of its own store.
 fn passed_on(error: Error) -> Error {
-    match error == Error::LEASE_NOT_FOUND {
-        true => Error::new(Code::Unknown, error.text),
-        false => error,
+    if error == Error::LEASE_NOT_FOUND {
+        Error::new(Code::Unknown, error.text)
+    } else {
+        error
     }
 }
 

@@ -123,9 +123,10 @@ impl Stream {
         let (mut is_open, mut tick) = (true, host.sleep(interval));
         loop {
             let next_request = async {
-                match is_open {
-                    true => requests.next().await,
-                    false => std::future::pending().await,
+                if is_open {
+                    requests.next().await
+                } else {
+                    std::future::pending().await
                 }
             };
             match first(first(next_request, &mut tick), self.responses()).await {

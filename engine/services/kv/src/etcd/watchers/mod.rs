@@ -60,9 +60,10 @@ impl Watcher {
     }
 
     fn fragment(&self, bounds: Bounds) -> usize {
-        match self.request.fragment {
-            true => bounds.fragment_bytes,
-            false => usize::MAX,
+        if self.request.fragment {
+            bounds.fragment_bytes
+        } else {
+            usize::MAX
         }
     }
 }
@@ -261,9 +262,10 @@ impl Watchers {
         }
         let is_hasty = planted!(self.mutant, EtcdMutant::ProgressAheadOfEvents);
         let stream = self.stream(stream);
-        match is_hasty || stream.watchers.is_empty() {
-            true => stream.outbox.push_response(progress_of(NOBODY), now),
-            false => stream.progress = Some(now),
+        if is_hasty || stream.watchers.is_empty() {
+            stream.outbox.push_response(progress_of(NOBODY), now)
+        } else {
+            stream.progress = Some(now);
         }
     }
 

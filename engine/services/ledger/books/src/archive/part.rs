@@ -181,9 +181,10 @@ impl Part {
         last: &'a mut LastPage,
         number: u32,
     ) -> Result<Record<'a>, SegmentsError> {
-        let events = match number < self.info.transfers {
-            true => Events::Transfers,
-            false => Events::Expiries,
+        let events = if number < self.info.transfers {
+            Events::Transfers
+        } else {
+            Events::Expiries
         };
         let (pages, first) = self.pages(events);
         let within = (number - first) as usize;

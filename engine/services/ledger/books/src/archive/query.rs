@@ -136,10 +136,10 @@ impl Archive {
                     return None;
                 };
                 let event = event.unpack(|_| 0);
-                match event.is_expiry() {
-                    true => (event.transfer.id == pending_id).then_some(Outcome::Expired),
-                    false => (event.transfer.pending_id == pending_id)
-                        .then(|| Outcome::of(&event.transfer)),
+                if event.is_expiry() {
+                    (event.transfer.id == pending_id).then_some(Outcome::Expired)
+                } else {
+                    (event.transfer.pending_id == pending_id).then(|| Outcome::of(&event.transfer))
                 }
             })?;
             if found.is_some() {
@@ -169,17 +169,19 @@ impl Archive {
                     shown += 1;
                 }
             }
-            match shown < query.limit {
-                true => ControlFlow::Continue(()),
-                false => ControlFlow::Break(()),
+            if shown < query.limit {
+                ControlFlow::Continue(())
+            } else {
+                ControlFlow::Break(())
             }
         };
         let forwards = query.order == Order::OldestFirst;
         if lists.is_empty() {
             let mut positions = positions;
-            while let Some(position) = match forwards {
-                true => positions.next(),
-                false => positions.next_back(),
+            while let Some(position) = if forwards {
+                positions.next()
+            } else {
+                positions.next_back()
             } {
                 if self.record(disk, position, &mut take)?.is_break() {
                     break;
@@ -188,9 +190,10 @@ impl Archive {
             return Ok(shown);
         }
         for number in 0..self.runs.len() {
-            let run = match forwards {
-                true => &self.runs[number],
-                false => &self.runs[self.runs.len() - 1 - number],
+            let run = if forwards {
+                &self.runs[number]
+            } else {
+                &self.runs[self.runs.len() - 1 - number]
             };
             let base = run.info.base;
             let within = |position: u64| position.saturating_sub(base).min(u32::MAX.into()) as u32;

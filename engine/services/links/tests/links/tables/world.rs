@@ -292,9 +292,10 @@ fn found(task: &Task, url: &str, redirects: Vec<Redirect>, resource: &Resource) 
         },
         Resource::Page(links) => Checked {
             is_page: task.scope.is_some(),
-            links: match task.scope.is_some() {
-                true => links.iter().zip(0..).map(link).collect(),
-                false => Vec::new(),
+            links: if task.scope.is_some() {
+                links.iter().zip(0..).map(link).collect()
+            } else {
+                Vec::new()
             },
             ..verdict_of(redirects, url)
         },
@@ -313,9 +314,10 @@ fn of_status(status: u16) -> Verdict {
 fn verdict_of(redirects: Vec<Redirect>, url: &str) -> Checked {
     let is_permanent = redirects.first().is_some_and(|hop| hop.status == 301);
     let final_url = (!redirects.is_empty()).then(|| url.to_owned());
-    let (verdict, reason) = match is_permanent {
-        true => (Verdict::Moved, "permanent_redirect"),
-        false => (Verdict::Alive, "ok"),
+    let (verdict, reason) = if is_permanent {
+        (Verdict::Moved, "permanent_redirect")
+    } else {
+        (Verdict::Alive, "ok")
     };
     Checked {
         status: Some(200),

@@ -159,9 +159,10 @@ impl<'a> Cursor<'a> {
             item(self, count)?;
             count += 1;
             if !self.eat(b',') {
-                return match self.eat(b']') {
-                    true => Ok(count),
-                    false => Err(self.expected("`,` or `]`")),
+                return if self.eat(b']') {
+                    Ok(count)
+                } else {
+                    Err(self.expected("`,` or `]`"))
                 };
             }
         }
@@ -201,9 +202,10 @@ impl<'a> Cursor<'a> {
             }
             member(self, &name)?;
             if !self.eat(b',') {
-                return match self.eat(b'}') {
-                    true => Ok(()),
-                    false => Err(self.expected("`,` or `}`")),
+                return if self.eat(b'}') {
+                    Ok(())
+                } else {
+                    Err(self.expected("`,` or `}`"))
                 };
             }
         }

@@ -95,11 +95,12 @@ impl Reader<'_> {
         all: &mut Vec<T>,
     ) -> Result<(), Malformed> {
         let (expected, first) = ("an array, as in the first row of `data`", all.len());
-        let count = match depth + 1 == self.nesting.rank {
-            true => cursor.array(expected, |cursor, _| self.push(cursor, element, all))?,
-            false => cursor.array(expected, |cursor, _| {
+        let count = if depth + 1 == self.nesting.rank {
+            cursor.array(expected, |cursor, _| self.push(cursor, element, all))?
+        } else {
+            cursor.array(expected, |cursor, _| {
                 self.array(cursor, depth + 1, element, all)
-            })?,
+            })?
         } as i64;
         let size = &mut self.nesting.sizes[depth];
         if *size >= 0 && *size != count {

@@ -48,23 +48,25 @@ fn inputs_of(call: &str) -> Vec<Named> {
         return vec![("text".into(), tensor(&[3], Data::Bytes(words)))];
     }
     let a = tensor(&[2, 3], Data::F32(vec![1.0, 2.5, -3.0, 0.1, 1e-7, 4e9]));
-    let b = match call.contains("shapes differ") {
-        true => a.slice(0..1),
-        false => tensor(&[2, 3], Data::F32(vec![0.1, 1e-7, 4e9, 1.0, 2.5, -3.0])),
+    let b = if call.contains("shapes differ") {
+        a.slice(0..1)
+    } else {
+        tensor(&[2, 3], Data::F32(vec![0.1, 1e-7, 4e9, 1.0, 2.5, -3.0]))
     };
     vec![("a".into(), a), ("b".into(), b)]
 }
 
 fn data_of(values: &Value) -> Data {
     let values = values.as_array().unwrap();
-    match values[0].is_string() {
-        true => Data::Bytes(values.iter().map(|value| text(value).into()).collect()),
-        false => Data::F32(
+    if values[0].is_string() {
+        Data::Bytes(values.iter().map(|value| text(value).into()).collect())
+    } else {
+        Data::F32(
             values
                 .iter()
                 .map(|value| value.as_f64().unwrap() as f32)
                 .collect(),
-        ),
+        )
     }
 }
 

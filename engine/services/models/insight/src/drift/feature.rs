@@ -30,9 +30,10 @@ impl<T: Copy> Tally<T> {
         let mut missing = [0; 2];
         for (side, sample) in samples.into_iter().enumerate() {
             for value in sample {
-                match is_missing(&value) {
-                    true => missing[side] += 1,
-                    false => present.push((value, side)),
+                if is_missing(&value) {
+                    missing[side] += 1;
+                } else {
+                    present.push((value, side))
                 }
             }
         }
@@ -107,13 +108,13 @@ pub(super) fn of_numbers(name: String, mut samples: Both<Vec<f64>>) -> FeatureDr
     let tally = Tally::new(samples, |value| value.is_nan(), f64::total_cmp);
     let max_categories = ((tally.rows[0] + tally.rows[1]) / 10).clamp(2, MAX_CATEGORIES);
     let is_whole = |value: &f64| value.fract() == 0.0;
-    let described = match tally.values.len() <= max_categories && tally.values.iter().all(is_whole)
-    {
-        true => tally.describe_categories(|value| value.to_string()),
-        false => tally.describe(
+    let described = if tally.values.len() <= max_categories && tally.values.iter().all(is_whole) {
+        tally.describe_categories(|value| value.to_string())
+    } else {
+        tally.describe(
             quantile_bins(&tally.counts),
             kolmogorov_smirnov(&tally.counts),
-        ),
+        )
     };
     FeatureDrift {
         name,

@@ -91,9 +91,10 @@ pub fn drift(
         }
     }
     if found.iter().all(Vec::is_empty) && !rows.contains(&0) {
-        let reasons = match left_out.is_empty() {
-            true => "the reference and the observed rows have no tensor in common".to_owned(),
-            false => left_out.join("; "),
+        let reasons = if left_out.is_empty() {
+            "the reference and the observed rows have no tensor in common".to_owned()
+        } else {
+            left_out.join("; ")
         };
         return Err(format!("nothing to compare: {reasons}"));
     }

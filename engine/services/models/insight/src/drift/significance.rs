@@ -65,9 +65,10 @@ fn chance_to_reach([n, m]: Both<usize>, is_beyond: impl Fn(Both<usize>) -> bool)
         let mut left = 0.0;
         for (j, share) in shares.iter_mut().enumerate() {
             let weight = 1.0 / (i + j).max(1) as f64;
-            *share = match is_beyond([i, j]) {
-                true => 1.0,
-                false => (i as f64 * *share + j as f64 * left) * weight,
+            *share = if is_beyond([i, j]) {
+                1.0
+            } else {
+                (i as f64 * *share + j as f64 * left) * weight
             };
             left = *share;
         }

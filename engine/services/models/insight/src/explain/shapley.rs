@@ -54,11 +54,12 @@ impl Plan {
         }
         let background = available.min((budget - 1) / cheapest);
         let per_row = (budget - 1) / background;
-        let method = match to_enumerate <= per_row {
-            true => Method::Enumerate,
-            false => Method::Sample {
+        let method = if to_enumerate <= per_row {
+            Method::Enumerate
+        } else {
+            Method::Sample {
                 pairs: ((per_row - 1) / per_pair).min(MAX_PAIRS),
-            },
+            }
         };
         Ok(Plan {
             background,

@@ -111,8 +111,9 @@ fn largest(tensor: &Tensor) -> usize {
 fn list(names: &Names, width: usize) -> String {
     let first = (0..width.min(MAX_LISTED)).map(|at| format!("`{}`", names.get(at)));
     let first = first.collect::<Vec<_>>().join(", ");
-    match width > MAX_LISTED {
-        true => format!("{first}, … `{}`", names.get(width - 1)),
-        false => first,
+    if width > MAX_LISTED {
+        format!("{first}, … `{}`", names.get(width - 1))
+    } else {
+        first
     }
 }

@@ -171,9 +171,12 @@ impl<'a> Analysis<'a> {
 
     /// Describes a constant list.
     fn constant(&self, data: &Data) -> Value {
-        let element = |(integer, float): (&i64, &f64)| match *integer as f64 == *float {
-            true => Size::Fixed(*integer),
-            false => self.symbols.open(),
+        let element = |(integer, float): (&i64, &f64)| {
+            if *integer as f64 == *float {
+                Size::Fixed(*integer)
+            } else {
+                self.symbols.open()
+            }
         };
         let elements = (data.len() <= MAX_TRACKED).then(|| {
             let (wholes, floats) = (values::ints(data), values::floats(data));

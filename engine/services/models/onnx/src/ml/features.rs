@@ -77,15 +77,16 @@ pub fn normalizer(site: &Site) -> Built {
 
 pub fn imputer(site: &Site) -> Built {
     let (node, datatype) = (site.node, site.input(0, Types::Numbers)?);
-    let (name, missing) = match datatype.is_float() {
-        true => (
+    let (name, missing) = if datatype.is_float() {
+        (
             "imputed_value_floats",
             values::order(node.float("replaced_value_float", 0.0)),
-        ),
-        false => (
+        )
+    } else {
+        (
             "imputed_value_int64s",
             node.int("replaced_value_int64").unwrap_or(0),
-        ),
+        )
     };
     let fills = node.first_list(&[name])?;
     let fills = values::cast(&fills, datatype).or_else(|fault| malformed(fault.text()))?;
@@ -173,12 +174,11 @@ pub fn one_hot(site: &Site) -> Built {
         let x = call.input(0)?;
         let shape = [x.shape(), &[width]].concat();
         let mut all = vec![0.0; call.budget.reserve(&shape)?];
-        let found = match datatype.is_float() {
-            true => {
-                let integer = |x: &f64| if x.is_nan() { i64::MIN } else { *x as i64 };
-                key_index.find(&Data::I64(floats(x.data()).iter().map(integer).collect()))
-            }
-            false => key_index.find(x.data()),
+        let found = if datatype.is_float() {
+            let integer = |x: &f64| if x.is_nan() { i64::MIN } else { *x as i64 };
+            key_index.find(&Data::I64(floats(x.data()).iter().map(integer).collect()))
+        } else {
+            key_index.find(x.data())
         };
         for (at, (row, index)) in all.chunks_mut(width).zip(found).enumerate() {
             match row.get_mut(index as usize) {

@@ -289,9 +289,10 @@ impl Forest {
         let node = |(child, position): (Child, u32)| match child {
             Child::Leaf(leaf) => Node {
                 column: 0,
-                first: match self.is_plain {
-                    true => (self.votes[leaf as usize].weight as f32).to_bits(),
-                    false => leaf,
+                first: if self.is_plain {
+                    (self.votes[leaf as usize].weight as f32).to_bits()
+                } else {
+                    leaf
                 },
                 span: u32::MAX,
                 next: position,

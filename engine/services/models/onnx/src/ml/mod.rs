@@ -48,9 +48,10 @@ pub fn labels(node: &Node) -> Result<Data, ModelError> {
 pub fn score_count(node: &Node, classes: usize) -> Result<usize, ModelError> {
     let has_vectors = node.ints("vectors_per_class")?.iter().any(|n| *n > 0);
     Ok(
-        match classes > 2 && has_vectors && node.list("prob_a")?.is_empty() {
-            true => classes * (classes - 1) / 2,
-            false => classes,
+        if classes > 2 && has_vectors && node.list("prob_a")?.is_empty() {
+            classes * (classes - 1) / 2
+        } else {
+            classes
         },
     )
 }

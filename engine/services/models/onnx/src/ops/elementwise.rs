@@ -208,9 +208,10 @@ fn power(base: i64, exponent: i64) -> Option<i64> {
 
 /// Rejects the legacy broadcasting of operator sets before 7, which could align shapes at any axis.
 fn reject_old_broadcast(site: &Site) -> Result<(), ModelError> {
-    match site.node.flag("broadcast") && site.node.has("axis") {
-        true => unsupported("broadcasting along an axis"),
-        false => Ok(()),
+    if site.node.flag("broadcast") && site.node.has("axis") {
+        unsupported("broadcasting along an axis")
+    } else {
+        Ok(())
     }
 }
 

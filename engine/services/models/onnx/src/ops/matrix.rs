@@ -108,9 +108,10 @@ fn packed(site: &Site) -> Result<Option<Dense>, ModelError> {
     let Some((&[rows, columns], Data::F32(all))) = constant else {
         return Ok(None);
     };
-    let (sizes, strides) = match site.node.operator == "Gemm" && site.node.flag("transB") {
-        true => ((columns, rows), (1, columns)),
-        false => ((rows, columns), (columns, 1)),
+    let (sizes, strides) = if site.node.operator == "Gemm" && site.node.flag("transB") {
+        ((columns, rows), (1, columns))
+    } else {
+        ((rows, columns), (columns, 1))
     };
     let weight = |input: usize, output: usize| all[input * strides.0 + output * strides.1];
     let dense = Dense::new(sizes, &weight, site.setting, site.budget);

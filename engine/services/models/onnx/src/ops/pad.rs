@@ -30,9 +30,10 @@ pub fn pad(site: &Site) -> Built {
         _ => return unsupported("this `mode`"),
     };
     let is_constant = mode == b"constant";
-    let default = match datatype.is_float() {
-        true => from_floats(datatype, vec![node.float("value", 0.0)]),
-        false => Data::zeros(datatype, 1),
+    let default = if datatype.is_float() {
+        from_floats(datatype, vec![node.float("value", 0.0)])
+    } else {
+        Data::zeros(datatype, 1)
     };
     Ok(Kernel::single(datatype, move |call| {
         let (x, pads, axes) = (call.input(0)?, pads.get(call)?, axes.get(call)?);

@@ -57,15 +57,16 @@ impl<'a> Facts<'a> {
 
     /// Returns the window sizes of a convolution or pool.
     fn kernel(&self, node: &Node) -> Option<Vec<Option<i64>>> {
-        match node.has("kernel_shape") {
-            true => Some(
+        if node.has("kernel_shape") {
+            Some(
                 node.ints("kernel_shape")
                     .ok()?
                     .into_iter()
                     .map(Some)
                     .collect(),
-            ),
-            false => Some(self.shape(node, 1)?.get(2..)?.to_vec()),
+            )
+        } else {
+            Some(self.shape(node, 1)?.get(2..)?.to_vec())
         }
     }
 

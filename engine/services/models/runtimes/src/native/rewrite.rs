@@ -98,9 +98,12 @@ fn divide(x: &str, divisor: &str, out: &mut Writer) -> String {
 /// Spells out the defaults of a convolution or pool. rten also takes `SAME_LOWER` for `SAME_UPPER`.
 fn window(node: &Node, facts: &Facts, out: &mut Writer) -> Option<()> {
     let rank = facts.window_rank(node)?;
-    let list = |name, default, length| match node.has(name) {
-        true => node.ints(name).ok(),
-        false => Some(vec![default; length]),
+    let list = |name, default, length| {
+        if node.has(name) {
+            node.ints(name).ok()
+        } else {
+            Some(vec![default; length])
+        }
     };
     let (strides, dilations) = (list("strides", 1, rank)?, list("dilations", 1, rank)?);
     let lower = facts.lower_pads(node);
@@ -215,9 +218,12 @@ pub(super) fn watch_magnitude(node: &Node, out: &mut Writer) -> Spec {
     let has_one_operand = node.operator == "CumSum"
         || node.operator.starts_with("Reduce")
         || node.operator.starts_with("Cast");
-    let operand = |(at, name): (usize, &&str)| match at > 0 && has_one_operand {
-        true => (*name).to_owned(),
-        false => out.apply("Cast", &[name], &[Int("to", FLOAT)]),
+    let operand = |(at, name): (usize, &&str)| {
+        if at > 0 && has_one_operand {
+            (*name).to_owned()
+        } else {
+            out.apply("Cast", &[name], &[Int("to", FLOAT)])
+        }
     };
     let inputs = Vec::from_iter(node.inputs.iter().enumerate().map(operand));
     let mut result = inputs[0].clone();

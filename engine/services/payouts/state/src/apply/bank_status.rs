@@ -387,12 +387,13 @@ impl ApplyContext<'_, '_> {
             .map(|terms| (terms.rail.id.clone(), terms.scheme.is_ach()))
             .collect::<Vec<_>>()
         {
-            let update = match is_ach {
-                true => BankStatus::Settled,
-                false => BankStatus::Rejected(Rejection {
+            let update = if is_ach {
+                BankStatus::Settled
+            } else {
+                BankStatus::Rejected(Rejection {
                     cause: Cause::Rail,
                     ..Rejection::default()
-                }),
+                })
             };
             let sql = select_attempts!(
                 "WHERE a.status IN (4, 5) AND a.rail = ?1 AND a.due <= ?2 ORDER BY a.status, a.due, a.id LIMIT ?3"

@@ -316,9 +316,10 @@ impl ApplyContext<'_, '_> {
             self.find(format!("the file {} was withdrawn while it went into the outbox. Take it out, or have the bank stop it", file.id))?;
         }
         // Accept any token: a copy from an earlier round also counts as delivered.
-        match file.state < FileState::HandedOver {
-            true => Ok(self.hand_over(&mut file)?),
-            false => Ok(Done::default()),
+        if file.state < FileState::HandedOver {
+            Ok(self.hand_over(&mut file)?)
+        } else {
+            Ok(Done::default())
         }
     }
 

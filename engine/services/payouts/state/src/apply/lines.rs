@@ -185,9 +185,10 @@ impl ApplyContext<'_, '_> {
     }
 
     fn book_line(&self, line: &Line, step: Step, accounts: [&str; 2]) -> Result<(), SqlError> {
-        match line.is_notification {
-            true => Ok(()),
-            false => self.shift(&line.id, step, accounts, (line.amount, line.currency)),
+        if line.is_notification {
+            Ok(())
+        } else {
+            self.shift(&line.id, step, accounts, (line.amount, line.currency))
         }
     }
 
@@ -232,16 +233,17 @@ impl ApplyContext<'_, '_> {
             invariants::assert_line(&line.id, line.amount, &attempts, charges);
         }
 
-        let (update, mark) = match line.amount < 0 {
-            true => (BankStatus::Settled, Mark::Debited),
-            false => (
+        let (update, mark) = if line.amount < 0 {
+            (BankStatus::Settled, Mark::Debited)
+        } else {
+            (
                 BankStatus::Returned(
                     line.returned
                         .clone()
                         .unwrap_or_else(|| Rejection::words("the bank has credited it again")),
                 ),
                 Mark::Credited,
-            ),
+            )
         };
         let day = if line.amount < 0 {
             BankDay::Debit(line.date.number())

@@ -349,8 +349,9 @@ pub(super) fn fit(mut attempts: Vec<Attempt>, line: &Line) -> Match {
     let charges = total * line.amount.signum() - line.amount;
     let limit = max_charges(total, line.currency);
     let may_keep = attempts.len() == 1 && (line.amount < 0 || line.returned.is_some());
-    match charges == 0 || may_keep && (0..=limit).contains(&charges) {
-        true => Match::Attempts(attempts, charges),
-        false => Match::Suspect(format!("its payouts come to {}", line.currency.show(total))),
+    if charges == 0 || may_keep && (0..=limit).contains(&charges) {
+        Match::Attempts(attempts, charges)
+    } else {
+        Match::Suspect(format!("its payouts come to {}", line.currency.show(total)))
     }
 }

@@ -175,9 +175,10 @@ impl ApplyContext<'_, '_> {
         if kind == Webhook::KIND {
             store::delete_note(self.change, kind::DELIVERED, id)?;
         }
-        match store::delete_note(self.change, kind, id)? {
-            true => Ok(()),
-            false => Err(not_found(format!("{kind} `{id}` not found"))),
+        if store::delete_note(self.change, kind, id)? {
+            Ok(())
+        } else {
+            Err(not_found(format!("{kind} `{id}` not found")))
         }
     }
 

@@ -80,9 +80,10 @@ impl Payee {
             banking::account_number,
         )?;
         normalize_field("country", &mut self.country, |text| {
-            match text.len() == 2 && text.bytes().all(|b| b.is_ascii_alphabetic()) {
-                true => Ok(text.to_ascii_uppercase()),
-                false => Err(format!("`{text}` is not a valid country code such as DE")),
+            if text.len() == 2 && text.bytes().all(|b| b.is_ascii_alphabetic()) {
+                Ok(text.to_ascii_uppercase())
+            } else {
+                Err(format!("`{text}` is not a valid country code such as DE"))
             }
         })?;
         self.normalized_texts()
@@ -98,14 +99,15 @@ impl Payee {
         let name = self.name.as_deref().unwrap_or_default();
         let readable = holdfast_money::text::latin(name);
         let is_lost = readable.matches('?').count() > name.matches('?').count();
-        match is_lost
+        if is_lost
             || !name.is_empty() && !readable.contains(|letter: char| letter.is_ascii_alphanumeric())
         {
-            true => Err(
+            Err(
                 "`name` must be written in Latin letters, because banks accept no others"
                     .to_owned(),
-            ),
-            false => Ok(self),
+            )
+        } else {
+            Ok(self)
         }
     }
 
@@ -222,11 +224,12 @@ pub fn normalize_text(text: &str) -> Result<String, String> {
 pub fn check_id(id: &str) -> Result<(), String> {
     let is_good = |letter: char| letter.is_alphanumeric() || "-_.:/@#+ ".contains(letter);
     let has_ends = id.starts_with(char::is_alphanumeric) && !id.ends_with(' ');
-    match has_ends && id.len() <= MAX_ID && id.chars().all(is_good) && !id.contains("  ") {
-        true => Ok(()),
-        false => Err(format!(
+    if has_ends && id.len() <= MAX_ID && id.chars().all(is_good) && !id.contains("  ") {
+        Ok(())
+    } else {
+        Err(format!(
             "`{id}` is not a valid id: it must begin with a letter or a digit, and have at most {MAX_ID} characters \
              from letters, digits and - _ . : / @ # +"
-        )),
+        ))
     }
 }

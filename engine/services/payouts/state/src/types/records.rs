@@ -66,15 +66,16 @@ impl Record for Account {
     fn tidy(&mut self) -> Result<(), String> {
         let ach_id = |text: &str| {
             let is_letter = |byte: u8| byte.is_ascii_alphabetic() && text.len() == 10;
-            match (9..=10).contains(&text.len())
+            if (9..=10).contains(&text.len())
                 && text
                     .bytes()
                     .all(|byte| byte.is_ascii_digit() || is_letter(byte))
             {
-                true => Ok(text.to_ascii_uppercase()),
-                false => Err(format!(
+                Ok(text.to_ascii_uppercase())
+            } else {
+                Err(format!(
                     "`{text}` must be nine digits, or ten letters and digits"
-                )),
+                ))
             }
         };
         normalize_field("company_id", &mut self.company_id, ach_id)?;
@@ -194,15 +195,16 @@ impl Record for Rail {
 
     fn tidy(&mut self) -> Result<(), String> {
         normalize_field("description", &mut self.description, |text| {
-            match text.len() <= 10
+            if text.len() <= 10
                 && text.contains(char::is_alphanumeric)
                 && text.bytes().all(|byte| (b' '..=b'~').contains(&byte))
             {
-                true => Ok(text.to_ascii_uppercase()),
-                false => Err(
+                Ok(text.to_ascii_uppercase())
+            } else {
+                Err(
                     "ACH allows at most ten ASCII characters, including at least one letter or digit"
                         .to_owned(),
-                ),
+                )
             }
         })
     }

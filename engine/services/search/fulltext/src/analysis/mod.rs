@@ -74,9 +74,10 @@ impl Tokens {
 
     /// Fails if the text exceeded the token limit.
     pub fn check(&self) -> Result<(), String> {
-        match self.has_overflown {
-            true => Err(format!("the text exceeds the limit of {MAX_TOKENS} tokens")),
-            false => Ok(()),
+        if self.has_overflown {
+            Err(format!("the text exceeds the limit of {MAX_TOKENS} tokens"))
+        } else {
+            Ok(())
         }
     }
 

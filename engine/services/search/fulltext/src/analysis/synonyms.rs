@@ -119,10 +119,11 @@ fn wordings(text: &str, before: &Analyzer) -> Result<Vec<Words>, String> {
     if text.contains("=>") {
         return Err("has more than one `=>`".to_owned());
     }
-    match wordings.len() > MAX_WORDINGS || wordings.iter().any(|words| width(words) > MAX_WORDS) {
-        true => Err(format!(
+    if wordings.len() > MAX_WORDINGS || wordings.iter().any(|words| width(words) > MAX_WORDS) {
+        Err(format!(
             "exceeds the limit of {MAX_WORDINGS} synonyms of {MAX_WORDS} words each"
-        )),
-        false => Ok(wordings),
+        ))
+    } else {
+        Ok(wordings)
     }
 }

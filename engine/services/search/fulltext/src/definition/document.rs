@@ -241,11 +241,12 @@ fn add_weighted(field: &Field, source: &str, entries: &mut Vec<Entry<'_>>) -> Re
 }
 
 fn check_term(term: &str, bytes_before: usize) -> Result<(), String> {
-    match term.len() > MAX_TERM_BYTES || bytes_before > MAX_TERMS_BYTES {
-        true => Err(format!(
+    if term.len() > MAX_TERM_BYTES || bytes_before > MAX_TERMS_BYTES {
+        Err(format!(
             "a term is limited to {MAX_TERM_BYTES} bytes, and all terms of a document to {MAX_TERMS_BYTES} bytes"
-        )),
-        false => Ok(()),
+        ))
+    } else {
+        Ok(())
     }
 }
 

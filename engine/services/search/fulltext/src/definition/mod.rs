@@ -473,11 +473,12 @@ impl Definition {
 }
 
 fn check_count(fields: usize) -> Result<(), String> {
-    match fields > MAX_FIELDS {
-        true => Err(format!(
+    if fields > MAX_FIELDS {
+        Err(format!(
             "the index would exceed the limit of {MAX_FIELDS} fields"
-        )),
-        false => Ok(()),
+        ))
+    } else {
+        Ok(())
     }
 }
 
@@ -505,13 +506,12 @@ fn check_name(path: &str) -> Result<(), String> {
             "[{name}] is a metadata field and cannot be used inside a document"
         ));
     }
-    match path.split('.').count() > MAX_NESTING
-        || path.split('.').any(|name| name.trim().is_empty())
-    {
-        true => Err(format!(
+    if path.split('.').count() > MAX_NESTING || path.split('.').any(|name| name.trim().is_empty()) {
+        Err(format!(
             "field name [{path}] must have 1 to {MAX_NESTING} non-empty, dot-separated parts"
-        )),
-        false => Ok(()),
+        ))
+    } else {
+        Ok(())
     }
 }
 

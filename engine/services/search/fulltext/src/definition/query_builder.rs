@@ -276,9 +276,10 @@ fn comparison(word: &str) -> Leaf {
         text: Some(rest.trim_start_matches('=').to_owned()),
         is_included: rest.starts_with('='),
     };
-    match word.starts_with('<') {
-        true => Leaf::Range(End::OPEN, end),
-        false => Leaf::Range(end, End::OPEN),
+    if word.starts_with('<') {
+        Leaf::Range(End::OPEN, end)
+    } else {
+        Leaf::Range(end, End::OPEN)
     }
 }
 

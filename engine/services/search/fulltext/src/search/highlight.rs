@@ -205,14 +205,17 @@ fn around(text: &str, from: usize, mark: &Range<usize>, length: usize) -> Range<
 
 impl Fragments {
     fn write(&self, text: &str, bytes: Range<usize>, marks: &[Range<usize>]) -> String {
-        let fragment = |bytes: Range<usize>| match self.escapes {
-            true => text[bytes]
-                .replace('&', "&amp;")
-                .replace('<', "&lt;")
-                .replace('>', "&gt;")
-                .replace('"', "&quot;")
-                .replace('\'', "&#x27;"),
-            false => text[bytes].to_owned(),
+        let fragment = |bytes: Range<usize>| {
+            if self.escapes {
+                text[bytes]
+                    .replace('&', "&amp;")
+                    .replace('<', "&lt;")
+                    .replace('>', "&gt;")
+                    .replace('"', "&quot;")
+                    .replace('\'', "&#x27;")
+            } else {
+                text[bytes].to_owned()
+            }
         };
         let (mut written, mut at) = (String::new(), bytes.start);
         for mark in marks {

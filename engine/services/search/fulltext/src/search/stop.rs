@@ -13,12 +13,13 @@ pub fn with_cancellation<T>(waiting: &Weak<()>, work: impl FnOnce() -> T) -> T {
 /// Fails if the caller of the current search is no longer waiting.
 #[doc(hidden)]
 pub fn check() -> Result<(), Error> {
-    match WAITING.is_set() && WAITING.with(Weak::strong_count) == 0 {
-        true => Err(
+    if WAITING.is_set() && WAITING.with(Weak::strong_count) == 0 {
+        Err(
             "the search was cancelled because the caller is no longer waiting"
                 .to_owned()
                 .into(),
-        ),
-        false => Ok(()),
+        )
+    } else {
+        Ok(())
     }
 }

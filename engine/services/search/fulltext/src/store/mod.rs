@@ -651,20 +651,18 @@ impl Store {
             .unwrap_or_default()
             .into_iter();
         let pin = self.common.pin(pin)?.clone();
-        let views =
-            pin.versions.iter().map(
-                |(name, id, version)| match self.index(name)?.head.id == *id {
-                    true => {
-                        let filter = filters
-                            .next()
-                            .flatten()
-                            .map(|filter| parse(&filter))
-                            .transpose()?;
-                        self.filtered_view(disk, name, Some(*version), filter)
-                    }
-                    false => Err(Error::no_index(name)),
-                },
-            );
+        let views = pin.versions.iter().map(|(name, id, version)| {
+            if self.index(name)?.head.id == *id {
+                let filter = filters
+                    .next()
+                    .flatten()
+                    .map(|filter| parse(&filter))
+                    .transpose()?;
+                self.filtered_view(disk, name, Some(*version), filter)
+            } else {
+                Err(Error::no_index(name))
+            }
+        });
         Ok((views.collect::<Result<_, _>>()?, pin.note))
     }
 }

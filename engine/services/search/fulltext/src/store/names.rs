@@ -45,17 +45,18 @@ pub(super) fn check_name(name: &str) -> Result<(), Error> {
             || letter.is_control()
             || "\\/*?\"<>|,#:".contains(letter)
     };
-    match matches!(name, "" | "." | "..")
+    if matches!(name, "" | "." | "..")
         || name.len() > 255
         || name.starts_with(['_', '-', '+'])
         || name.contains(is_odd)
     {
-        true => Err(Error::from(format!(
+        Err(Error::from(format!(
             "invalid name [{}]: must be lowercase, be 1 to 255 bytes long, not start with _, - or +, and not contain \
              spaces or any of \\/*?\"<>|,#:",
             excerpt(name)
-        ))),
-        false => Ok(()),
+        )))
+    } else {
+        Ok(())
     }
 }
 
@@ -153,9 +154,10 @@ impl Store {
 
     pub(super) fn check_new_name(&self, name: &str) -> Result<(), Error> {
         check_name(name)?;
-        match self.resolve(name, Absent::Skipped)?.is_empty() {
-            true => Ok(()),
-            false => Err(ErrorKind::Exists.because(format!("index [{name}] already exists"))),
+        if self.resolve(name, Absent::Skipped)?.is_empty() {
+            Ok(())
+        } else {
+            Err(ErrorKind::Exists.because(format!("index [{name}] already exists")))
         }
     }
 }

@@ -143,11 +143,12 @@ impl Pattern {
 
     /// Fails if the pattern has exceeded its limits, in which case its results are invalid.
     pub fn check(&self) -> Result<(), String> {
-        match self.is_exhausted {
-            true => Err(format!(
+        if self.is_exhausted {
+            Err(format!(
                 "the pattern is too complex: the limits are {MAX_STATES} states, {MAX_PARTS} alternatives and {MAX_LEVELS} levels"
-            )),
-            false => Ok(()),
+            ))
+        } else {
+            Ok(())
         }
     }
 

@@ -36,9 +36,10 @@ impl<'a> Reader<'a> {
     }
 
     fn expect(&mut self, letter: char) -> Result<(), String> {
-        match self.take(letter) {
-            true => Ok(()),
-            false => Err(self.expected(&format!("`{letter}`"))),
+        if self.take(letter) {
+            Ok(())
+        } else {
+            Err(self.expected(&format!("`{letter}`")))
         }
     }
 
@@ -227,9 +228,10 @@ impl<'a> Reader<'a> {
         self.expect('>')?;
         let (from, to) = (u64::from(from.min(to)), u64::from(from.max(to)));
         let (digits, zero) = (to.max(1).ilog10() + 1, self.pattern.letter('0'));
-        let (min_digits, zeros) = match first.len() == other.len() {
-            true => (digits, Some(first.len() as u32 - digits)),
-            false => (1, None),
+        let (min_digits, zeros) = if first.len() == other.len() {
+            (digits, Some(first.len() as u32 - digits))
+        } else {
+            (1, None)
         };
         let zeros = self.pattern.repeat(zero, zeros.unwrap_or(0), zeros);
         let ways = (min_digits..=digits)

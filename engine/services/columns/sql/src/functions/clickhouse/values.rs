@@ -20,9 +20,10 @@ impl Type {
             }
             (Type::Decimal(_, 1..), _) => {
                 let digits = self.show(value);
-                match digits.contains('.') {
-                    true => digits.trim_end_matches('0').trim_end_matches('.').into(),
-                    false => digits,
+                if digits.contains('.') {
+                    digits.trim_end_matches('0').trim_end_matches('.').into()
+                } else {
+                    digits
                 }
             }
             (Type::TimestampTz, _) => Type::Timestamp.show(value),

@@ -72,9 +72,10 @@ impl Generator {
 
     /// Mostly the default, and one time in `times` a value of `make`.
     pub fn seldom<T: Default>(&mut self, times: i64, make: impl FnOnce(&mut Generator) -> T) -> T {
-        match self.one_in(times) {
-            true => make(self),
-            false => T::default(),
+        if self.one_in(times) {
+            make(self)
+        } else {
+            T::default()
         }
     }
 
@@ -83,9 +84,10 @@ impl Generator {
     }
 
     fn key(&mut self) -> Bytes {
-        match self.one_in(200) {
-            true => Bytes::new(),
-            false => self.pick(&KEYS).into(),
+        if self.one_in(200) {
+            Bytes::new()
+        } else {
+            self.pick(&KEYS).into()
         }
     }
 
@@ -119,9 +121,10 @@ impl Generator {
 
     /// Only one key has empty values, and the others' end in the key. So no two keys tie in a sort by value.
     fn value(&mut self, key: &[u8]) -> Bytes {
-        match key == b"a" && self.one_in(2) {
-            true => Bytes::new(),
-            false => [&[self.pick(b"\0mn\xff")], key].concat().into(),
+        if key == b"a" && self.one_in(2) {
+            Bytes::new()
+        } else {
+            [&[self.pick(b"\0mn\xff")], key].concat().into()
         }
     }
 
@@ -234,11 +237,12 @@ impl Generator {
             let mut request = self.nested(0);
             if self.one_in(100) {
                 let count = MAX_STEPS + 2 - self.below(8) as usize;
-                match self.one_in(2) {
-                    true => request.compare.resize(count, self.compare()),
-                    false => request
+                if self.one_in(2) {
+                    request.compare.resize(count, self.compare())
+                } else {
+                    request
                         .failure
-                        .resize(count, crate::server::get("a").into()),
+                        .resize(count, crate::server::get("a").into())
                 }
             }
             let has_key = request.compare.len() + request.success.len() + request.failure.len() > 0;

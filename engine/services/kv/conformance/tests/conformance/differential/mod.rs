@@ -105,9 +105,10 @@ impl Pair {
     }
 
     async fn use_keys_or_leases(&mut self) {
-        match self.generator.one_in(10) {
-            true => self.use_leases().await,
-            false => self.use_keys().await,
+        if self.generator.one_in(10) {
+            self.use_leases().await
+        } else {
+            self.use_keys().await
         }
     }
 

@@ -69,9 +69,10 @@ pub fn range(request: &RangeRequest, reply: &mut RangeResponse) {
 }
 
 pub fn transaction(request: &TxnRequest, reply: &mut TxnResponse) {
-    let steps = match reply.succeeded {
-        true => &request.success,
-        false => &request.failure,
+    let steps = if reply.succeeded {
+        &request.success
+    } else {
+        &request.failure
     };
     for (step, response) in steps.iter().zip(&mut reply.responses) {
         if let (Some(request), Some(reply)) = (&step.request_range, &mut response.response_range) {

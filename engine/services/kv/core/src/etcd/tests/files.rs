@@ -63,12 +63,12 @@ impl Large {
     fn take_snapshot(&mut self, disk: &mut dyn Disk) {
         self.index += 1;
         self.live.seal(self.index);
-        let bytes = match self.live.has_files() {
-            true => self
-                .live
+        let bytes = if self.live.has_files() {
+            self.live
                 .write_files(disk, &self.directory)
-                .expect("written"),
-            false => snapshot(&self.live),
+                .expect("written")
+        } else {
+            snapshot(&self.live)
         };
         self.durable = (self.index, self.live.clone(), bytes);
     }

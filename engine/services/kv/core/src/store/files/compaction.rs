@@ -231,9 +231,10 @@ fn merge_history(
             .iter()
             .map(|change| Courtesy::LOOKUP_BYTES + change.bytes());
         courtesy.after(work.sum());
-        match are_whole {
-            true => Some(revision),
-            false => store.retained_changes(revision),
+        if are_whole {
+            Some(revision)
+        } else {
+            store.retained_changes(revision)
         }
     });
     let changes = changes.filter(|(at, changes)| {

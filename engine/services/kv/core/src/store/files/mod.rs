@@ -288,9 +288,12 @@ fn only_retained<'a>(
     retained: u64,
     all: u64,
 ) -> impl Iterator<Item = Revision> + 'a {
-    changes.filter_map(move |revision| match retained == all {
-        true => Some(revision),
-        false => store.retained_changes(revision),
+    changes.filter_map(move |revision| {
+        if retained == all {
+            Some(revision)
+        } else {
+            store.retained_changes(revision)
+        }
     })
 }
 

@@ -48,9 +48,10 @@ impl Pair {
             self.model.expire(self.clock);
             self.ledger.expire(self.clock);
         }
-        let imports = match last > 0 && random.once_in(5) {
-            true => Import::After(last),
-            false => Import::No,
+        let imports = if last > 0 && random.once_in(5) {
+            Import::After(last)
+        } else {
+            Import::No
         };
         if matches!(imports, Import::After(_)) {
             self.clock = self.clock.max(last) + 400;
@@ -64,30 +65,27 @@ impl Pair {
                 self.model.limits.insert(limits.account_id, own);
             }
         }
-        let (got, want) = match last == 0 || random.once_in(5) {
-            true => {
-                let accounts = match last {
-                    0 => random.first_accounts(),
-                    _ => random.accounts(&imports),
-                };
-                let time = self.ledger.request_time(self.clock, accounts.len());
-                let got = self.ledger.create_accounts(time, &accounts);
-                let got: Vec<_> = got
-                    .iter()
-                    .map(|result| (result.status.name(), result.timestamp))
-                    .collect();
-                (got, self.model.run(time, &accounts))
-            }
-            false => {
-                let transfers = random.transfers(&imports);
-                let time = self.ledger.request_time(self.clock, transfers.len());
-                let got = self.ledger.create_transfers(time, &transfers);
-                let got: Vec<_> = got
-                    .iter()
-                    .map(|result| (result.status.name(), result.timestamp))
-                    .collect();
-                (got, self.model.run(time, &transfers))
-            }
+        let (got, want) = if last == 0 || random.once_in(5) {
+            let accounts = match last {
+                0 => random.first_accounts(),
+                _ => random.accounts(&imports),
+            };
+            let time = self.ledger.request_time(self.clock, accounts.len());
+            let got = self.ledger.create_accounts(time, &accounts);
+            let got: Vec<_> = got
+                .iter()
+                .map(|result| (result.status.name(), result.timestamp))
+                .collect();
+            (got, self.model.run(time, &accounts))
+        } else {
+            let transfers = random.transfers(&imports);
+            let time = self.ledger.request_time(self.clock, transfers.len());
+            let got = self.ledger.create_transfers(time, &transfers);
+            let got: Vec<_> = got
+                .iter()
+                .map(|result| (result.status.name(), result.timestamp))
+                .collect();
+            (got, self.model.run(time, &transfers))
         };
         assert_eq!(got, want);
         for (status, _) in got {

@@ -45,9 +45,10 @@ impl Random {
 
     /// `usual`, or rarely one of the others.
     fn mostly<T: Copy>(&mut self, usual: T, others: &[T]) -> T {
-        match self.once_in(150) {
-            true => others[self.below(others.len() as u64) as usize],
-            false => usual,
+        if self.once_in(150) {
+            others[self.below(others.len() as u64) as usize]
+        } else {
+            usual
         }
     }
 
@@ -95,9 +96,12 @@ impl Random {
     }
 
     pub fn limits(&mut self) -> BalanceLimits {
-        let mut limit = |none| match self.once_in(2) {
-            true => none,
-            false => i128::from(self.below(2_000)) - 1_000,
+        let mut limit = |none| {
+            if self.once_in(2) {
+                none
+            } else {
+                i128::from(self.below(2_000)) - 1_000
+            }
         };
         let (floor, ceiling) = (limit(i128::MIN), limit(i128::MAX));
         BalanceLimits {
@@ -138,9 +142,12 @@ impl Random {
 
     pub fn transfers(&mut self, imports: &Import) -> Vec<Transfer> {
         let count = self.below(12);
-        let transfers = (0..count).map(|_| match self.sent.is_empty() || !self.once_in(10) {
-            true => self.transfer(imports),
-            false => self.again(),
+        let transfers = (0..count).map(|_| {
+            if self.sent.is_empty() || !self.once_in(10) {
+                self.transfer(imports)
+            } else {
+                self.again()
+            }
         });
         let transfers: Vec<_> = transfers.collect();
         self.sent.extend(&transfers);
@@ -171,9 +178,10 @@ impl Random {
         if !self.once_in(8) {
             self.newest += 1;
         }
-        let id = match self.once_in(8) {
-            true => self.old_id(),
-            false => self.newest,
+        let id = if self.once_in(8) {
+            self.old_id()
+        } else {
+            self.newest
         };
         let (debit_account_id, mut credit_account_id) = (self.account_id(), self.account_id());
         if debit_account_id == credit_account_id && !self.once_in(10) {
@@ -217,9 +225,10 @@ impl Random {
     /// Makes a transfer one that posts or voids another.
     fn end(&mut self, transfer: &mut Transfer) {
         let linked = transfer.flags & Transfer::LINKED;
-        let (flag, all) = match self.once_in(2) {
-            true => (Transfer::POST_PENDING_TRANSFER, u128::MAX),
-            false => (Transfer::VOID_PENDING_TRANSFER, 0),
+        let (flag, all) = if self.once_in(2) {
+            (Transfer::POST_PENDING_TRANSFER, u128::MAX)
+        } else {
+            (Transfer::VOID_PENDING_TRANSFER, 0)
         };
         transfer.flags = linked | flag | self.flags(&[(2, 40), (4, 40), (64, 60)]);
         let index = self.below(self.pending.len() as u64 + 1) as usize;

@@ -60,9 +60,12 @@ impl Model {
     fn compare(&self, old: &Transfer, new: &Transfer) -> Option<&'static str> {
         let ends = new.flags & (4 | 8) > 0;
         let pending = self.transfer(old.pending_id).unwrap_or_default();
-        let other_user_data = |new: u128, old: u128, pending: u128| match ends && new == 0 {
-            true => old != pending,
-            false => old != new,
+        let other_user_data = |new: u128, old: u128, pending: u128| {
+            if ends && new == 0 {
+                old != pending
+            } else {
+                old != new
+            }
         };
         let other_amount = match new.flags {
             flags if flags & (16 | 32) > 0 => new.amount < old.amount,
